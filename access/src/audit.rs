@@ -115,7 +115,7 @@ impl AuditRecord {
 
     /// Returns the bytes that are hashed: the format version, then each field preceded by its length in eight bytes.
     /// Numbers are big-endian with eight bytes; the time is in milliseconds since 1970.
-    pub fn canonical_bytes(&self) -> Vec<u8> {
+    pub(crate) fn canonical_bytes(&self) -> Vec<u8> {
         let event = &self.event;
         let millis = event.at.unix_timestamp() * 1_000 + i64::from(event.at.millisecond());
         let fields: [&[u8]; 11] = [

@@ -55,7 +55,7 @@ pub mod networks;
 pub mod oauth;
 pub mod oidc;
 pub mod policy;
-pub mod proxies;
+mod proxies;
 pub mod reader;
 mod redact;
 pub mod session;

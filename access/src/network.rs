@@ -169,7 +169,7 @@ pub fn is_loopback(url: &Url) -> bool {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct SystemResolver;
+pub(crate) struct SystemResolver;
 
 impl Resolve for SystemResolver {
     fn resolve(&self, name: Name) -> Resolving {
@@ -184,7 +184,7 @@ impl Resolve for SystemResolver {
 
 /// A resolver that refuses names with an address outside the policy. The client connects to the same addresses that
 /// were checked.
-pub struct CheckedResolver {
+pub(crate) struct CheckedResolver {
     pub resolver: Arc<dyn Resolve>,
     pub policy: AddressPolicy,
 }

@@ -2,31 +2,7 @@
 
 use std::ffi::OsString;
 
-use reqwest::dns::{Name, Resolve, Resolving};
 use reqwest::{NoProxy, Proxy};
-
-use crate::http_client::Guard;
-use crate::network::AddressPolicy;
-
-/// A resolver that allows any address for the operator's proxies, and only public addresses for all other names. Names
-/// that are requested through a proxy are resolved by the proxy.
-#[derive(Clone, Debug)]
-pub struct PublicResolver {
-    proxies: Vec<String>,
-}
-
-impl PublicResolver {
-    /// Creates a resolver for clients that use the proxies with these URLs.
-    pub fn new(proxies: &[String]) -> Self {
-        Self { proxies: proxies.iter().map(|url| host_of(url)).collect() }
-    }
-}
-
-impl Resolve for PublicResolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        Guard::new(AddressPolicy::public()).with_proxies(&self.proxies).resolve(name)
-    }
-}
 
 pub(crate) fn host_of(proxy: &str) -> String {
     let rest = proxy.split_once("://").map_or(proxy, |(_, rest)| rest);
@@ -36,7 +12,9 @@ pub(crate) fn host_of(proxy: &str) -> String {
 }
 
 /// Returns the proxies that environment variables configure, and their URLs.
-pub fn of_environment(variables: &dyn Fn(&str) -> Option<OsString>) -> (Vec<String>, Vec<Proxy>) {
+pub(crate) fn of_environment(
+    variables: &dyn Fn(&str) -> Option<OsString>,
+) -> (Vec<String>, Vec<Proxy>) {
     let named = |name: &str| {
         let value = variables(name).or_else(|| variables(&name.to_uppercase()));
         value.and_then(|value| value.into_string().ok()).filter(|value| !value.is_empty())
@@ -66,6 +44,7 @@ mod tests {
         };
         let (urls, proxies) = of_environment(&variables);
         assert_eq!((urls.len(), proxies.len()), (2, 2));
-        assert_eq!(PublicResolver::new(&urls).proxies, ["proxy.example", "other.example"]);
+        let hosts: Vec<String> = urls.iter().map(|url| host_of(url)).collect();
+        assert_eq!(hosts, ["proxy.example", "other.example"]);
     }
 }

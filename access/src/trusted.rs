@@ -21,7 +21,7 @@ pub fn client_config() -> Result<ClientConfig, String> {
 }
 
 /// Like [`client_config`], but trusts only the system's certificates if a variable names an unreadable path.
-pub fn client_config_of_readable() -> Result<ClientConfig, String> {
+pub(crate) fn client_config_of_readable() -> Result<ClientConfig, String> {
     client_config().or_else(|reason| {
         tracing::warn!("{reason}; only the certificates of the system are trusted");
         tls::client_config(None, None).map_err(|error| error.to_string())

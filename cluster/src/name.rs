@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// Maximum length of a DNS name (RFC 1035, 2.3.4).
-pub const MAX_NODE_NAME_BYTES: usize = 253;
+pub(crate) const MAX_NODE_NAME_BYTES: usize = 253;
 
 /// The stable name of a node: `SHARD_ID`, or a pod's name. It survives restarts, unlike the node's generation.
 ///

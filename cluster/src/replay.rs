@@ -17,11 +17,15 @@ pub(crate) struct Sessions<T> {
 }
 
 impl<T> Sessions<T> {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { states: HashMap::new(), known: VecDeque::new() }
     }
 
-    pub fn get_or_insert(&mut self, id: (KeyId, SessionId), new: impl FnOnce() -> T) -> &mut T {
+    pub(crate) fn get_or_insert(
+        &mut self,
+        id: (KeyId, SessionId),
+        new: impl FnOnce() -> T,
+    ) -> &mut T {
         if !self.states.contains_key(&id) {
             if self.known.len() == MAX_SESSIONS
                 && let Some(oldest) = self.known.pop_front()
@@ -43,12 +47,12 @@ pub(crate) struct ReplayWindow {
 
 impl ReplayWindow {
     /// Returns a window in which a message may arrive up to `size` messages late. `size` is a multiple of 64.
-    pub fn new(size: u64) -> Self {
+    pub(crate) fn new(size: u64) -> Self {
         Self { highest: 0, seen: vec![0; (size / 64) as usize] }
     }
 
     /// Records a message, and returns whether it is new. One from before the window counts as replayed.
-    pub fn record(&mut self, counter: u64) -> bool {
+    pub(crate) fn record(&mut self, counter: u64) -> bool {
         let size = 64 * self.seen.len() as u64;
         let place = |counter: u64| ((counter % size / 64) as usize, 1_u64 << (counter % 64));
         if counter > self.highest {

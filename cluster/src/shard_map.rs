@@ -21,7 +21,7 @@ use crate::name::{Epoch, NodeName, ShardId};
 
 pub const MAX_SHARDS: u32 = 32_768;
 /// Size limit of an encoded map: 1 KiB for each of [`MAX_SHARDS`].
-pub const MAX_MAP_BYTES: usize = MAX_SHARDS as usize * 1024;
+pub(crate) const MAX_MAP_BYTES: usize = MAX_SHARDS as usize * 1024;
 
 /// Number of low bits of a map's version that count changes. The bits above count how often the Raft group was
 /// recreated.

@@ -21,7 +21,7 @@ macro_rules! pages {
     };
 }
 
-pub static PAGES: &[Page] = pages![
+pub(crate) static PAGES: &[Page] = pages![
     Some("First steps") => [
         "getting-started"
         "packages"

@@ -36,7 +36,7 @@ const MAX_ERROR: usize = 4 << 10;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 
 /// Returns the route `/mcp`, whose tools call the routes of `api`.
-pub fn routes(api: Router, state: &Arc<ServerState>) -> Router {
+pub(crate) fn routes(api: Router, state: &Arc<ServerState>) -> Router {
     let mut routes = Router::new().route("/mcp", post(answer)).route("/mcp/", post(answer));
     if issuer(&state.config).is_some() {
         routes =

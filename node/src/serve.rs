@@ -2,13 +2,13 @@
 
 mod database;
 mod first_index;
-pub mod folders;
-pub mod local;
+pub(crate) mod folders;
+pub(crate) mod local;
 mod memory;
-pub mod orphans;
-pub mod output;
+pub(crate) mod orphans;
+pub(crate) mod output;
 mod ports;
-pub mod privacy;
+pub(crate) mod privacy;
 mod server_file;
 mod systemd;
 
@@ -43,9 +43,9 @@ use aeterna_repo::{
 use tokio_util::sync::CancellationToken;
 
 use self::database::DatabaseLock;
-pub use self::folders::{FolderError, FolderLocks};
+pub(crate) use self::folders::{FolderError, FolderLocks};
 use self::ports::{Ports, limits_of};
-pub use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
+pub(crate) use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
 use crate::routes::Components;
 
 /// Percent of the shutdown timeout in which a cluster node hands over its shards.
@@ -59,7 +59,7 @@ const RETRY: Duration = Duration::from_secs(2);
 const THREADS_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
-pub enum ServeError {
+pub(crate) enum ServeError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// Without access control, anyone on the network could read everything.
@@ -110,7 +110,7 @@ pub enum ServeError {
 }
 
 #[derive(Clone, Default)]
-pub struct ServeOptions {
+pub(crate) struct ServeOptions {
     pub config: Option<PathBuf>,
     pub flags: Vec<FlagValue>,
     pub index: Vec<String>,
@@ -122,7 +122,7 @@ pub struct ServeOptions {
 type Local = (Arc<Claim>, Vec<PathBuf>);
 
 /// Runs the server until it is asked to stop.
-pub fn run(options: ServeOptions) -> Result<(), ServeError> {
+pub(crate) fn run(options: ServeOptions) -> Result<(), ServeError> {
     let loaded = config::load(options.config.as_deref(), &options.flags)?;
     output::choose(loaded.config.log_format);
     let address = loaded.config.listen.0;

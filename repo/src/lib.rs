@@ -74,9 +74,9 @@ pub use manager::{
 };
 pub use repository::{
     DEFAULT_TENANT, Event, EventKind, PartOfRepository, Phase, Progress, Readiness, Repository,
-    Revision, State, UnknownState,
+    Revision, State,
 };
-pub use stage::{Stage, UnknownStage};
+pub use stage::Stage;
 
 pub use manager::{
     MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES,

@@ -11,39 +11,39 @@ use crate::harness::{
     TcpProxy, run, server,
 };
 
-pub const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
+pub(crate) const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
 /// The tests add repositories from folders, which is forbidden by default if callers sign in.
-pub const LOCAL_PATHS: &str = "git.allow_local_paths=true";
+pub(crate) const LOCAL_PATHS: &str = "git.allow_local_paths=true";
 
 /// Writes the administrator token to a file. The folder has to outlive the server.
-pub fn token_file(folder: &Path) -> String {
+pub(crate) fn token_file(folder: &Path) -> String {
     let path = folder.join("administrator-token");
     std::fs::write(&path, format!("{ADMINISTRATOR}\n")).unwrap();
     format!("access.administrator_token_file={}", path.display())
 }
 
-pub struct Guarded {
+pub(crate) struct Guarded {
     pub server: Server,
     _folder: TempDir,
 }
 
 impl Guarded {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::start_with(&[LOCAL_PATHS])
     }
 
-    pub fn start_with(settings: &[&str]) -> Self {
+    pub(crate) fn start_with(settings: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let token = token_file(folder.path());
         let server = Server::start_with(&ServerOptions::set(&[settings, &[&token]].concat()));
         Self { server, _folder: folder }
     }
 
-    pub fn cli(&self, token: &str, arguments: &[&str]) -> Ran {
+    pub(crate) fn cli(&self, token: &str, arguments: &[&str]) -> Ran {
         run(self.server.command(arguments).env("AETERNA_TOKEN", token))
     }
 
-    pub fn token(&self, tenant: &str, principal: &str, role: &str) -> String {
+    pub(crate) fn token(&self, tenant: &str, principal: &str, role: &str) -> String {
         let arguments = [
             "token",
             "create",
@@ -60,18 +60,18 @@ impl Guarded {
         created.stdout.trim().to_owned()
     }
 
-    pub fn get(&self, token: &str, target: &str) -> Reply {
+    pub(crate) fn get(&self, token: &str, target: &str) -> Reply {
         signed("GET", target, token).send(self.server.address)
     }
 
     /// Adds a repository and waits until it can be searched.
-    pub fn add(&self, token: &str, url: &str) {
+    pub(crate) fn add(&self, token: &str, url: &str) {
         let added = self.cli(token, &["repo", "add", url, "--wait"]);
         assert_eq!(added.code, 0, "{added:?}\n{}", self.server.log());
     }
 
     /// Puts the built-in policies and this policy in force.
-    pub fn with_policy(&self, policy: &str) {
+    pub(crate) fn with_policy(&self, policy: &str) {
         let shown = self.cli(ADMINISTRATOR, &["policy", "show", "0"]);
         let file = self.server.data().join("policies.cedar");
         std::fs::write(&file, format!("{}\n{policy}\n", shown.stdout)).unwrap();
@@ -80,12 +80,12 @@ impl Guarded {
     }
 
     /// Returns the names of the repositories in which a search finds something.
-    pub fn found(&self, token: &str, query: &str) -> Vec<String> {
+    pub(crate) fn found(&self, token: &str, query: &str) -> Vec<String> {
         found(&self.get(token, &format!("/api/v1/search?q={query}")))
     }
 }
 
-pub fn signed(method: &str, target: &str, token: &str) -> Request {
+pub(crate) fn signed(method: &str, target: &str, token: &str) -> Request {
     Request::new(method, target).header("Authorization", &format!("Bearer {token}"))
 }
 

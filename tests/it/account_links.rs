@@ -27,13 +27,13 @@ fn application(url: &str, client_id: &str, secret: &NamedTempFile) -> String {
     )
 }
 
-pub struct Gitea {
+pub(crate) struct Gitea {
     pub address: SocketAddr,
     pub token: String,
 }
 
 impl Gitea {
-    pub fn require() -> Self {
+    pub(crate) fn require() -> Self {
         let url = services::require(services::GITEA);
         let (login, address) = url.trim_end_matches('/').rsplit_once('@').unwrap();
         Self {
@@ -43,7 +43,7 @@ impl Gitea {
     }
 
     #[track_caller]
-    pub fn call(&self, method: &str, path: &str, body: &Value) -> Reply {
+    pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> Reply {
         let request = Request::new(method, &format!("/api/v1/{path}")).json(body);
         let reply =
             request.header("Authorization", &format!("token {}", self.token)).send(self.address);

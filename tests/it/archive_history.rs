@@ -12,7 +12,7 @@ use crate::harness::{Cluster, Git, SETTLED, Server, ServerOptions, back_off};
 const SHOP: &str = "/api/v1/repos/owner%2Fshop";
 const IDLE: &str = "archive.idle_days=1";
 
-pub fn execute(folder: &Path, statements: &str) {
+pub(crate) fn execute(folder: &Path, statements: &str) {
     let url = format!("sqlite://{}", folder.join("catalog.db").display());
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let mut connection = SqliteConnection::connect(&url).await.unwrap();
@@ -33,7 +33,7 @@ fn age(folder: &Path) {
 }
 
 #[track_caller]
-pub fn until(holds: impl Fn() -> bool) {
+pub(crate) fn until(holds: impl Fn() -> bool) {
     let began = Instant::now();
     while !holds() {
         assert!(began.elapsed() < SETTLED);

@@ -100,7 +100,7 @@ impl Fixture {
 }
 
 /// Parses events strictly as `src` does: two lines each, followed by an empty one, without comments or longer data.
-pub fn events(text: &str) -> Vec<(String, Value)> {
+pub(crate) fn events(text: &str) -> Vec<(String, Value)> {
     let event = |event: &str| {
         let (name, data) = event.split_once('\n').unwrap();
         let data = serde_json::from_str(data.strip_prefix("data: ").unwrap()).unwrap();
@@ -109,7 +109,7 @@ pub fn events(text: &str) -> Vec<(String, Value)> {
     text.split_terminator("\n\n").map(event).collect()
 }
 
-pub fn matches(events: &[(String, Value)]) -> Vec<Value> {
+pub(crate) fn matches(events: &[(String, Value)]) -> Vec<Value> {
     let of_matches = events.iter().filter(|(name, _)| name == "matches");
     of_matches.flat_map(|(_, data)| data.as_array().unwrap().clone()).collect()
 }
@@ -303,7 +303,7 @@ fn src_search_is_answered_in_graphql() {
     assert!(other["errors"][0]["message"].is_string() && other["data"].is_null(), "{other}");
 }
 
-pub fn text(pattern: &str) -> Q {
+pub(crate) fn text(pattern: &str) -> Q {
     let pattern = pattern.to_owned();
     Q { query: Some(Query::Substring(Substring { pattern, ..Substring::default() })) }
 }

@@ -20,7 +20,7 @@ fn edit(git: &Git, path: &str, from: &str, to: &str) {
 }
 
 /// Creates a history with renames, a merge, and all kinds of changes. `main` has eight commits.
-pub fn shop() -> Git {
+pub(crate) fn shop() -> Git {
     let git = Git::new("shop");
     git.write("cart.rs", numbered("cart", 0..40).as_bytes());
     git.write("till.rs", numbered("till", 0..20).as_bytes());

@@ -177,14 +177,14 @@ fn a_node_at_its_connection_limit_still_answers_liveness_probes() {
 }
 
 /// Returns a number from `/metrics`, or 0 if it is missing.
-pub fn metric(server: &Server, name: &str) -> u64 {
+pub(crate) fn metric(server: &Server, name: &str) -> u64 {
     let text = server.get("/metrics").text();
     let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     line.map_or(0, |value| value.parse().unwrap())
 }
 
 /// Polls often, to catch a state that passes. For one that lasts, `requests::wait_until` takes less processor time.
-pub fn wait_until(holds: impl Fn() -> bool) {
+pub(crate) fn wait_until(holds: impl Fn() -> bool) {
     let until = Instant::now() + Duration::from_secs(60);
     while !holds() {
         assert!(Instant::now() < until, "the condition did not hold within a minute");
@@ -336,7 +336,7 @@ fn others_are_answered_while_a_large_file_is_written_as_json() {
 }
 
 /// Creates a repository in which the pattern of [`long_search`] starts to match often, but never matches fully.
-pub fn log_repository() -> Git {
+pub(crate) fn log_repository() -> Git {
     let words = ["request", "response", "timeout", "upstream", "retry", "cache", "miss", "queue"];
     let mut random = Random::new(1);
     let mut text = "never\n".to_owned();
@@ -350,7 +350,7 @@ pub fn log_repository() -> Git {
 }
 
 /// Returns a search that takes minutes in [`log_repository`]: at each byte, about a thousand matches have begun.
-pub fn long_search(number: usize, seconds: u64) -> String {
+pub(crate) fn long_search(number: usize, seconds: u64) -> String {
     format!("/(?s)[aeiou].{{0,{}}}retry.*marmalade.*never/ timeout:{seconds}s", 3_000 + number)
 }
 

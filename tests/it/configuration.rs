@@ -90,7 +90,7 @@ fn a_pod_without_a_cluster_is_told_what_to_set() {
 }
 
 /// A setting with a value other than its default.
-pub struct Sample<'a> {
+pub(crate) struct Sample<'a> {
     pub key: &'a str,
     variable: &'a str,
     /// The value in TOML.
@@ -100,7 +100,7 @@ pub struct Sample<'a> {
 impl Sample<'_> {
     /// Checks the setting in the output of `config show --json`.
     #[track_caller]
-    pub fn assert_shown(&self, shown: &Value, origin: &str) {
+    pub(crate) fn assert_shown(&self, shown: &Value, origin: &str) {
         let key = self.key;
         let (value, source) = (&shown[key]["value"], &shown[key]["source"]);
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -113,7 +113,7 @@ impl Sample<'_> {
 }
 
 /// Calls `check` with groups of settings that can be set at once. Each setting is in at least one group.
-pub fn for_every_setting(check: impl Fn(&[Sample<'_>])) {
+pub(crate) fn for_every_setting(check: impl Fn(&[Sample<'_>])) {
     let reference = run(&mut aeterna(&["config", "reference"])).stdout;
     // Some ways to sign in exclude each other. Each list has the beginnings of the keys that one of them cannot have.
     let signed_token = ["github.", "proxy.user_header", "proxy.groups_"];

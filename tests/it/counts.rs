@@ -14,7 +14,7 @@ use crate::web::page;
 const CALLS: &str = r"case:yes /ioutil\.(\w+)/";
 
 /// Returns a repository in which the calls of `ioutil` become fewer during 2020.
-pub fn migrating(name: &str) -> Git {
+pub(crate) fn migrating(name: &str) -> Git {
     let git = Git::new(name);
     let source = |calls: &[&str]| {
         let lines = calls.iter().map(|call| format!("\tioutil.{call}(a)\n"));
@@ -34,7 +34,7 @@ pub fn migrating(name: &str) -> Git {
 }
 
 /// Commits everything, also ignored files.
-pub fn commit_on(git: &Git, day: &str) {
+pub(crate) fn commit_on(git: &Git, day: &str) {
     let commit = format!(
         "alias.dated=!git add -Af && GIT_COMMITTER_DATE={day}T23:30:00Z git commit -qm {day}"
     );
@@ -50,7 +50,7 @@ fn alerts(answer: &Value) -> Vec<&str> {
         .collect()
 }
 
-pub fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
+pub(crate) fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
     let answer = get(&format!("/api/v1/search/counts?q={}&by={}", escape(query), escape(by)));
     assert_eq!(answer.json()["complete"], true, "{query} by {by}: {}", answer.text());
     answer.json()["values"].take()
@@ -58,7 +58,7 @@ pub fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
 
 /// Returns `count value` for each row, and checks that the row's query finds as many matches.
 #[track_caller]
-pub fn rows(get: impl Fn(&str) -> Reply, values: &Value) -> Vec<String> {
+pub(crate) fn rows(get: impl Fn(&str) -> Reply, values: &Value) -> Vec<String> {
     let row = |one: &Value| {
         let query = one["query"].as_str().unwrap();
         let found = get(&format!("/api/v1/search?q={}", escape(query))).json();

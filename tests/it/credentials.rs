@@ -13,12 +13,12 @@ use crate::harness::{
 };
 
 /// `bot:s3cret-of-the-first-day` and `bot:s3cret-of-the-second-day` in base64.
-pub const FIRST: &str = "Ym90OnMzY3JldC1vZi10aGUtZmlyc3QtZGF5";
+pub(crate) const FIRST: &str = "Ym90OnMzY3JldC1vZi10aGUtZmlyc3QtZGF5";
 const SECOND: &str = "Ym90OnMzY3JldC1vZi10aGUtc2Vjb25kLWRheQ==";
-pub const SECRETS: [&str; 4] =
+pub(crate) const SECRETS: [&str; 4] =
     ["s3cret-of-the-first-day", "s3cret-of-the-second-day", FIRST, SECOND];
 /// Allows the plain HTTP of fake hosts on loopback.
-pub const PLAIN: &str = "git.allow_http=true";
+pub(crate) const PLAIN: &str = "git.allow_http=true";
 
 /// Runs a command and passes the secret on its standard input.
 fn run_with_secret(mut command: Command, secret: &str) -> Ran {
@@ -43,7 +43,7 @@ fn succeeded(ran: &Ran) -> &str {
 }
 
 /// Adds a credential for HTTP on a fake host.
-pub fn add_password(command: Command, secret: &str) -> Ran {
+pub(crate) fn add_password(command: Command, secret: &str) -> Ran {
     let mut command = command;
     command.args(["--user", "bot", "--allow-http"]);
     run_with_secret(command, &format!("{secret}\n"))

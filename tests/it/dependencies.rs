@@ -10,16 +10,16 @@ use crate::forges::succeeded;
 use crate::harness::{Cluster, Git, Reply, Server, ServerOptions, escape};
 use crate::pull_requests::{events, lines};
 
-pub const AFFECTED: &str = "type:dependency lodash@<4.17.23";
-pub const MANIFEST: &str = "{\"dependencies\": {\n  \"lodash\": \"^4.17.0\"\n}}\n";
+pub(crate) const AFFECTED: &str = "type:dependency lodash@<4.17.23";
+pub(crate) const MANIFEST: &str = "{\"dependencies\": {\n  \"lodash\": \"^4.17.0\"\n}}\n";
 const GEMFILE: &[u8] = b"gem 'lodash'\n";
 
 /// Returns a `yarn.lock` for [`MANIFEST`], in which the version is not on the line of the name.
-pub fn lock(version: &str) -> String {
+pub(crate) fn lock(version: &str) -> String {
     format!("# yarn lockfile v1\n\nlodash@^4.17.0:\n  version \"{version}\"\n")
 }
 
-pub fn locked(name: &str, version: &str) -> Git {
+pub(crate) fn locked(name: &str, version: &str) -> Git {
     let git = Git::new(name);
     git.write("package.json", MANIFEST.as_bytes());
     git.write("yarn.lock", lock(version).as_bytes());
@@ -30,7 +30,7 @@ pub fn locked(name: &str, version: &str) -> Git {
 
 /// Returns `repository:path:line version` for each dependency of an answer, sorted.
 #[track_caller]
-pub fn listed(reply: &Reply) -> Vec<String> {
+pub(crate) fn listed(reply: &Reply) -> Vec<String> {
     let (answer, mut all) = (reply.json(), Vec::new());
     let text = |value: &Value| value.as_str().unwrap().trim_start_matches("owner/").to_owned();
     for result in answer["results"].as_array().unwrap_or_else(|| panic!("{answer}")) {

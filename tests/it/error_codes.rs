@@ -11,7 +11,7 @@ const NONE: &str = "01900000-0000-7000-8000-000000000000";
 type Case = (&'static str, String, Value, u16, &'static str);
 
 #[track_caller]
-pub fn assert_advice(reply: &Reply, status: u16, code: &str, advice: &str) {
+pub(crate) fn assert_advice(reply: &Reply, status: u16, code: &str, advice: &str) {
     let problem = reply.assert_problem(status, code);
     assert!(problem["detail"].as_str().unwrap().contains(advice), "not `{advice}`: {problem}");
 }

@@ -5,7 +5,7 @@ mod budget;
 mod comments;
 mod detection;
 mod limits;
-pub mod scripted;
+pub(crate) mod scripted;
 
 use aws_lc_rs::hmac;
 use serde_json::{Value, json};

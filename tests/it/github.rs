@@ -11,11 +11,11 @@ use crate::credentials::PLAIN;
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{ApiHost, Request, Server, ServerOptions};
 
-pub const ISSUES: &str = "/api/v3/repos/acme/app/issues";
+pub(crate) const ISSUES: &str = "/api/v3/repos/acme/app/issues";
 const NEXT: &str =
     r#"Link: <https://api.github.com/repositories/1/issues?after=Y3Vyc29y>; rel="next""#;
 
-pub fn issue(number: u32, title: &str) -> Value {
+pub(crate) fn issue(number: u32, title: &str) -> Value {
     json!({
         "number": number, "title": title, "body": null, "state": "open", "user": {"login": "ann"}, "labels": [],
         "html_url": format!("https://github.com/acme/app/issues/{number}"), "comments": 0,
@@ -24,7 +24,7 @@ pub fn issue(number: u32, title: &str) -> Value {
 }
 
 /// Starts a server that is connected to an organisation with one repository and its issues.
-pub fn connected(api: &ApiHost) -> (Forge, Server) {
+pub(crate) fn connected(api: &ApiHost) -> (Forge, Server) {
     let git = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     git.add_credential(&server, "");
@@ -42,7 +42,7 @@ pub fn connected(api: &ApiHost) -> (Forge, Server) {
 }
 
 /// Sends a webhook message about an issue, with GitHub's signature header.
-pub fn send_webhook(server: &Server, api: &ApiHost, body: &str) {
+pub(crate) fn send_webhook(server: &Server, api: &ApiHost, body: &str) {
     let shown = server.cli(&["connect", "show", &api.url("acme"), "--json"]);
     let shown: Value = serde_json::from_str(succeeded(&shown)).unwrap();
     let text = |name: &str| shown["webhook"][name].as_str().unwrap();

@@ -1,7 +1,7 @@
 //! The container image, started as the Helm chart starts it. This test needs root.
 #![cfg(target_os = "linux")]
 
-pub mod pod;
+pub(crate) mod pod;
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -11,11 +11,11 @@ use crate::forges::succeeded;
 use crate::harness::{Git, Ran, Request, Server, ServerOptions};
 
 /// With these pages, a pipe that nobody reads stops within its first repository.
-pub const SMALL_PAGES: [&str; 2] = ["search.page_size=3", "search.max_page_size=3"];
-pub const FILES: usize = 24;
+pub(crate) const SMALL_PAGES: [&str; 2] = ["search.page_size=3", "search.max_page_size=3"];
+pub(crate) const FILES: usize = 24;
 
 /// Returns a repository in which each file has one matching line of 16 KiB.
-pub fn repository(name: &str) -> Git {
+pub(crate) fn repository(name: &str) -> Git {
     let git = Git::new(name);
     for number in 0..FILES {
         let text = format!("needle {name} {number} {}\n", "x ".repeat(8_000));
@@ -26,14 +26,14 @@ pub fn repository(name: &str) -> Git {
 }
 
 /// Moves a file that a pipe has printed behind its position, and one that it has not printed before it.
-pub fn move_files(git: &Git) {
+pub(crate) fn move_files(git: &Git) {
     git.git(&["mv", "f00.txt", "z.txt"]);
     git.git(&["mv", "f23.txt", "a.txt"]);
     git.commit("move");
 }
 
 /// Returns the start of each line, sorted.
-pub fn lines(ran: &Ran) -> Vec<&str> {
+pub(crate) fn lines(ran: &Ran) -> Vec<&str> {
     let lines = ran.stdout.lines().map(|line| line.split(" x x").next().unwrap());
     let mut lines: Vec<&str> = lines.collect();
     lines.sort_unstable();
@@ -41,14 +41,14 @@ pub fn lines(ran: &Ran) -> Vec<&str> {
 }
 
 /// A search whose reader has taken only the first line.
-pub struct SlowPipe {
+pub(crate) struct SlowPipe {
     child: Child,
     reader: BufReader<ChildStdout>,
     read: String,
 }
 
 impl SlowPipe {
-    pub fn start(mut command: Command) -> Self {
+    pub(crate) fn start(mut command: Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let (mut reader, mut read) = (BufReader::new(child.stdout.take().unwrap()), String::new());
         reader.read_line(&mut read).unwrap();
@@ -56,11 +56,11 @@ impl SlowPipe {
     }
 
     /// Returns the name of the repository that is being printed.
-    pub fn repository(&self) -> String {
+    pub(crate) fn repository(&self) -> String {
         self.read.split(':').next().unwrap().to_owned()
     }
 
-    pub fn finish(mut self) -> Ran {
+    pub(crate) fn finish(mut self) -> Ran {
         self.reader.read_to_string(&mut self.read).unwrap();
         let output = self.child.wait_with_output().unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();

@@ -16,14 +16,14 @@ use tokio::runtime::Runtime;
 use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Request, Server, ServerOptions};
 
-pub struct Agent {
+pub(crate) struct Agent {
     runtime: Runtime,
     client: RunningService<RoleClient, ()>,
     _command: Option<Child>,
 }
 
 impl Agent {
-    pub fn over_http(server: &Server, token: Option<&str>) -> Self {
+    pub(crate) fn over_http(server: &Server, token: Option<&str>) -> Self {
         let runtime = Runtime::new().unwrap();
         let config = StreamableHttpClientTransportConfig::with_uri(format!("{}/mcp", server.url()));
         let config = match token {
@@ -37,7 +37,7 @@ impl Agent {
     }
 
     /// Connects over the standard input and output of `aeterna mcp`.
-    pub fn over_stdio(command: Command) -> Self {
+    pub(crate) fn over_stdio(command: Command) -> Self {
         let runtime = Runtime::new().unwrap();
         let (client, command) = runtime.block_on(async {
             let mut command = tokio::process::Command::from(command);
@@ -49,7 +49,7 @@ impl Agent {
         Self { runtime, client, _command: Some(command) }
     }
 
-    pub fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
+    pub(crate) fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
         let arguments = arguments.as_object().unwrap().clone();
         let request = CallToolRequestParams::new(tool.to_owned()).with_arguments(arguments);
         let result = self.runtime.block_on(self.client.call_tool(request)).unwrap();
@@ -59,7 +59,7 @@ impl Agent {
     }
 
     /// Calls a tool and follows its cursors to the end.
-    pub fn call_to_the_end(&self, tool: &str, arguments: &Value) -> Vec<String> {
+    pub(crate) fn call_to_the_end(&self, tool: &str, arguments: &Value) -> Vec<String> {
         let mut arguments = arguments.clone();
         let mut answers = Vec::new();
         loop {
@@ -78,7 +78,7 @@ impl Agent {
 }
 
 /// Converts answers that are grouped by file into the lines that `aeterna search` prints into a pipe.
-pub fn plain(answers: &[String]) -> Vec<String> {
+pub(crate) fn plain(answers: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for answer in answers {
         let mut title = "";

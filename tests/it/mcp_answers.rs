@@ -7,14 +7,14 @@ use crate::harness::{Git, Request, Server, ServerOptions};
 use crate::mcp::{Agent, plain};
 
 /// An agent whose server has indexed the repository `owner/shop`.
-pub struct Shop {
+pub(crate) struct Shop {
     agent: Agent,
     server: Server,
     git: Git,
 }
 
 impl Shop {
-    pub fn with(files: &[(&str, &str)]) -> Self {
+    pub(crate) fn with(files: &[(&str, &str)]) -> Self {
         Self::with_settings(files, &[])
     }
 
@@ -26,11 +26,11 @@ impl Shop {
         Self { agent: Agent::over_http(&server, None), server, git }
     }
 
-    pub fn call(&self, tool: &str, arguments: &Value) -> String {
+    pub(crate) fn call(&self, tool: &str, arguments: &Value) -> String {
         self.agent.call(tool, arguments).unwrap()
     }
 
-    pub fn search(&self, query: &str) -> String {
+    pub(crate) fn search(&self, query: &str) -> String {
         self.call("search", &json!({"query": query}))
     }
 

@@ -9,9 +9,9 @@ use serde_json::json;
 use crate::error_codes::assert_advice;
 use crate::harness::{Git, Request, Server, ServerOptions, aeterna, run};
 
-pub const WEBHOOK: &str = "/hooks/github/01900000-0000-7000-8000-000000000000";
+pub(crate) const WEBHOOK: &str = "/hooks/github/01900000-0000-7000-8000-000000000000";
 
-pub fn set_mode(path: &Path, mode: u32) {
+pub(crate) fn set_mode(path: &Path, mode: u32) {
     fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
 }
 

@@ -33,7 +33,7 @@ fn lines(server: SocketAddr, parameters: &Value) -> Reply {
 }
 
 /// Returns a letter for each frame of an answer.
-pub fn kinds(server: SocketAddr, parameters: &Value) -> String {
+pub(crate) fn kinds(server: SocketAddr, parameters: &Value) -> String {
     frames(&lines(server, parameters)).iter().map(|(kind, _)| kind).collect()
 }
 

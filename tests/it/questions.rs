@@ -58,12 +58,12 @@ fn without_related(mut answer: Value) -> Value {
 }
 
 /// Runs `aeterna search` with stdout and stderr on a pseudo-terminal.
-pub fn on_terminal(server: &Server, arguments: &str) -> Ran {
+pub(crate) fn on_terminal(server: &Server, arguments: &str) -> Ran {
     run_on_terminal(&server.command(&[]), &format!("search --color never {arguments}"))
 }
 
 /// Runs the program on a pseudo-terminal, in the environment of a command.
-pub fn run_on_terminal(like: &std::process::Command, arguments: &str) -> Ran {
+pub(crate) fn run_on_terminal(like: &std::process::Command, arguments: &str) -> Ran {
     let line = format!("'{}' {arguments}", binary().display());
     let mut script = aeterna_testkit::services::system_tool("script");
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).stdin(Stdio::null());

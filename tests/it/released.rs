@@ -18,7 +18,7 @@ const KEEP_AUDIT: &str = "access.audit_days=0";
 /// Number of shards that `cluster dev` gives a new cluster.
 const SHARDS: &str = "cluster.shards=32";
 
-pub struct Release {
+pub(crate) struct Release {
     pub name: String,
     folder: PathBuf,
     /// Recorded answer to each query.
@@ -26,7 +26,7 @@ pub struct Release {
 }
 
 impl Release {
-    pub fn all() -> Vec<Self> {
+    pub(crate) fn all() -> Vec<Self> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
         let folders = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
         let all: Vec<Self> = folders.filter(|path| path.is_dir()).map(Self::of).collect();
@@ -45,7 +45,7 @@ impl Release {
     }
 
     /// Unpacks a copy of the data folder `kind`, which is `single` or `cluster`.
-    pub fn unpack(&self, kind: &str) -> (TempDir, PathBuf) {
+    pub(crate) fn unpack(&self, kind: &str) -> (TempDir, PathBuf) {
         let copy = tempfile::tempdir().unwrap();
         let archive = File::open(self.folder.join(format!("{kind}.tar.zst"))).unwrap();
         tar::Archive::new(zstd::Decoder::new(archive).unwrap()).unpack(copy.path()).unwrap();
@@ -54,7 +54,7 @@ impl Release {
     }
 
     /// Reads a file beside the data, if it exists.
-    pub fn text(&self, name: &str) -> Option<String> {
+    pub(crate) fn text(&self, name: &str) -> Option<String> {
         let text = fs::read_to_string(self.folder.join(name)).ok()?;
         Some(text.trim().to_owned())
     }
@@ -65,7 +65,7 @@ impl Release {
     }
 
     /// Describes the first answer that differs. Panics if that answer claims to be complete.
-    pub fn wrong_answer(&self, search: impl Fn(&str) -> Reply) -> Option<String> {
+    pub(crate) fn wrong_answer(&self, search: impl Fn(&str) -> Reply) -> Option<String> {
         self.answers.iter().find_map(|(query, expected)| {
             let reply = search(&format!("/api/v1/search?pageSize=1000&q={}", escape(query)));
             if reply.status == 200 && answer(&reply) == *expected {
@@ -78,7 +78,7 @@ impl Release {
     }
 
     /// Checks the audit log and the credentials.
-    pub fn check_administration(&self, token: &str, command: impl Fn(&[&str]) -> Command) {
+    pub(crate) fn check_administration(&self, token: &str, command: impl Fn(&[&str]) -> Command) {
         let cli = |arguments: &[&str]| {
             let ran = run(command(arguments).env("AETERNA_TOKEN", token));
             assert_eq!(ran.code, 0, "{}: {ran:?}", self.name);
@@ -101,7 +101,7 @@ impl Release {
         assert_eq!(self.wrong_route(get), None);
     }
 
-    pub fn wrong_route(&self, get: impl Fn(&str) -> Reply) -> Option<String> {
+    pub(crate) fn wrong_route(&self, get: impl Fn(&str) -> Reply) -> Option<String> {
         let routes: BTreeMap<String, BTreeMap<String, Value>> =
             serde_json::from_str(&self.text("routes.json")?).unwrap();
         routes.iter().find_map(|(target, fields)| {
@@ -137,7 +137,7 @@ fn sort_paths(answer: &mut Value) {
 }
 
 /// Writes the administrator token into a folder, and returns the variable that names the file.
-pub fn token_variable(folder: &Path, token: &str) -> (String, String) {
+pub(crate) fn token_variable(folder: &Path, token: &str) -> (String, String) {
     let file = folder.join("token");
     fs::write(&file, token).unwrap();
     fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();

@@ -78,7 +78,7 @@ fn repository(name: &str) -> Git {
 }
 
 #[track_caller]
-pub fn wait_until(what: &str, holds: impl Fn() -> bool) {
+pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
     let begun = Instant::now();
     while !holds() {
         assert!(begun.elapsed() < PATIENCE, "not {what}");

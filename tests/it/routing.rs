@@ -381,7 +381,7 @@ fn pages(first: &str, get: impl Fn(&str) -> Value) -> Vec<Value> {
 
 /// Checks that nodes return the same pages as a server with all repositories. Each page is requested from another node,
 /// and the result must not be empty.
-pub fn assert_same_pages(cluster: &Cluster, nodes: &[usize], alone: &Server, target: &str) {
+pub(crate) fn assert_same_pages(cluster: &Cluster, nodes: &[usize], alone: &Server, target: &str) {
     let wanted = pages(target, |target| alone.get(target).json());
     let place = std::cell::Cell::new(0);
     let found = pages(target, |target| {

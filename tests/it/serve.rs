@@ -246,7 +246,7 @@ fn patient_server() -> Server {
 
 /// Returns how long a server that has stopped waited in vain for its last requests, according to its log.
 #[track_caller]
-pub fn seconds_waited_for_requests(log: &str) -> f64 {
+pub(crate) fn seconds_waited_for_requests(log: &str) -> f64 {
     let line = log.lines().find(|line| line.contains("requests were still running"));
     let line: Value = serde_json::from_str(line.expect(log)).unwrap();
     line["waited_seconds"].as_f64().unwrap()

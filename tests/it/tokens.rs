@@ -2,7 +2,7 @@
 
 mod checks;
 mod owners;
-pub mod provider;
+pub(crate) mod provider;
 
 use crate::access::{ADMINISTRATOR, signed};
 use crate::harness::{Server, ServerOptions, run};

@@ -6,7 +6,7 @@ mod base_path;
 mod commits;
 mod estimates;
 mod forms;
-pub mod journeys;
+pub(crate) mod journeys;
 mod kinds;
 mod notes;
 mod origins;
@@ -24,7 +24,7 @@ use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape
 const PAGES: &str = "text/html,application/xhtml+xml,*/*;q=0.8";
 
 /// Requests a page like a browser.
-pub fn page(address: std::net::SocketAddr, target: &str) -> Reply {
+pub(crate) fn page(address: std::net::SocketAddr, target: &str) -> Reply {
     Request::new("GET", target).header("Accept", PAGES).send(address)
 }
 

@@ -38,7 +38,7 @@ pub struct Gitea {
 
 impl Gitea {
     /// Installs the program.
-    pub fn install() -> Result<()> {
+    pub(crate) fn install() -> Result<()> {
         tools::conda_tool(&GITEA).map(drop)
     }
 

@@ -37,12 +37,10 @@ pub use identity::{Identity, MissingClaims};
 pub use issued::issued_at;
 pub use proxy::{Proxied, Proxy, ProxyError, is_jwt};
 pub use settings::{
-    CLOCK_SKEW, ClaimNames, ClientAuthentication, KEY_REFRESH_INTERVAL, MAX_CLOCK_SKEW, Settings,
-    SettingsError,
+    CLOCK_SKEW, ClaimNames, ClientAuthentication, MAX_CLOCK_SKEW, Settings, SettingsError,
 };
 pub(crate) use tokens::read_client_secret;
 pub use tokens::{Login, RefreshToken, Tokens};
-pub use verify::MAX_TOKEN;
 
 use crate::network::SystemResolver;
 use http::Http;

@@ -10,7 +10,7 @@ use url::Url;
 use crate::network::AddressPolicy;
 use crate::token::Secret;
 
-pub const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+pub(crate) const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 pub const CLOCK_SKEW: Duration = Duration::from_secs(60);
 /// Upper limit of the clock skew. A larger skew would keep expired tokens valid for too long.
 pub const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);

@@ -10,7 +10,7 @@ use super::metadata::{KeySource, MetadataCache};
 use super::settings::Settings;
 
 /// Largest token, in bytes; several hundred groups fit.
-pub const MAX_TOKEN: usize = 16 << 10;
+pub(crate) const MAX_TOKEN: usize = 16 << 10;
 /// Header types of ID and access tokens. Other JWTs, such as `logout+jwt`, are signed with the same keys.
 const TYPES: [&str; 3] = ["jwt", "at+jwt", "application/at+jwt"];
 

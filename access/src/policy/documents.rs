@@ -13,10 +13,10 @@ use super::sets::{self, MAX_SETS};
 use crate::audit::Digest;
 use crate::token::sha256;
 
-pub const MAX_DOCUMENTS: usize = 500;
+pub(crate) const MAX_DOCUMENTS: usize = 500;
 /// Largest size of all documents in a set with their ids, in bytes.
 pub const MAX_BYTES: usize = 512 * 1024;
-pub const MAX_POLICIES: usize = 1_000;
+pub(crate) const MAX_POLICIES: usize = 1_000;
 /// Deepest nesting of a policy's expression, in which each operator of a chain such as `a || b || c` counts. Cedar
 /// recurses over the expression, on the stack of the thread that requests a decision.
 pub const MAX_DEPTH: usize = 64;

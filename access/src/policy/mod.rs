@@ -34,7 +34,7 @@ use uuid::Uuid;
 
 pub use self::comparison::{Comparison, Difference};
 pub use self::decision::{Decision, Reason};
-pub use self::documents::{MAX_BYTES, MAX_DEPTH, MAX_DOCUMENTS, MAX_POLICIES};
+pub use self::documents::{MAX_BYTES, MAX_DEPTH};
 pub use self::error::{Finding, PolicyError};
 pub use self::matrix::{Holder, Permission, PermissionChange, VisitorChange};
 pub use self::mentions::{Mention, Mentioned};

@@ -18,12 +18,12 @@ pub(super) struct Restricting {
 
 impl PolicyEvaluator {
     /// Returns whether membership in some group may take a permission away.
-    pub fn restricts_groups(&self) -> bool {
+    pub(crate) fn restricts_groups(&self) -> bool {
         self.restricting.has_groups
     }
 
     /// Returns the roles that may take a permission away.
-    pub fn restricted_roles(&self) -> &BTreeSet<String> {
+    pub(crate) fn restricted_roles(&self) -> &BTreeSet<String> {
         &self.restricting.roles
     }
 }

@@ -36,7 +36,10 @@ impl Secret {
     }
 
     /// Serializes the secret itself. Use it with `serialize_with`, in types that document where they may be stored.
-    pub fn serialize_exposed<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize_exposed<S: Serializer>(
+        &self,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.0)
     }
 }

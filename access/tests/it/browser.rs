@@ -8,7 +8,7 @@ use url::Url;
 /// Maximum number of requests in one sign-in; a guard against redirect loops.
 const MAX_STEPS: usize = 20;
 
-pub struct Browser {
+pub(crate) struct Browser {
     client: Client,
     cookies: Vec<Cookie>,
     /// Redirect URL, at which nothing listens. Tests read the provider's answer from its query string.
@@ -27,14 +27,14 @@ struct Form {
 }
 
 impl Browser {
-    pub fn new(callback: &Url) -> Self {
+    pub(crate) fn new(callback: &Url) -> Self {
         let client =
             http_client::builder(Route::Direct, Trust::Default, None).unwrap().build().unwrap();
         Self { client, cookies: Vec::new(), callback: callback.clone() }
     }
 
     /// Opens a page and signs in as this person. Returns the last URL.
-    pub async fn sign_in(&mut self, start: Url, name: &str) -> Url {
+    pub(crate) async fn sign_in(&mut self, start: Url, name: &str) -> Url {
         let mut url = start;
         let mut request = self.client.get(url.clone());
         for _ in 0..MAX_STEPS {

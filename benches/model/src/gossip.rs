@@ -41,7 +41,7 @@ struct Gossiper {
 }
 
 /// Returns the mean number of bytes that a node sends in a second, once all nodes have heard of each other.
-pub async fn bytes_per_second(model: Model, shards: &[u64]) -> Result<f64> {
+pub(crate) async fn bytes_per_second(model: Model, shards: &[u64]) -> Result<f64> {
     let interval = INTERVAL.max(INTERVAL_PER_PAIR * model.nodes * model.nodes);
     let mut nodes = start(model, shards, interval).await?;
     all_know_each_other(&nodes, interval).await?;

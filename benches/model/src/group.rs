@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Number of times that a decision is measured. The shortest time counts.
 const DECISIONS: usize = 5;
 
-pub struct Ownership {
+pub(crate) struct Ownership {
     pub map_bytes: usize,
     pub lost_shards: usize,
     pub decide: Duration,
@@ -40,7 +40,7 @@ pub struct Ownership {
 }
 
 /// Measures the loss of a tenth of the nodes, none of them a voter.
-pub async fn measure(model: Model, sizes: &[u64]) -> Result<Ownership> {
+pub(crate) async fn measure(model: Model, sizes: &[u64]) -> Result<Ownership> {
     let folder = TempFolder::new()?;
     let group = Group::form(model, &folder.0).await?;
     let map = group.until("formed", |group| group.has_owners()).await?;

@@ -19,12 +19,12 @@ use tokio::time::{sleep, timeout};
 const LATENCY: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
-pub struct FakeNetwork {
+pub(crate) struct FakeNetwork {
     listeners: Mutex<BTreeMap<NodeName, Arc<Consensus>>>,
 }
 
 impl FakeNetwork {
-    pub fn listen(&self, name: NodeName, consensus: Arc<Consensus>) {
+    pub(crate) fn listen(&self, name: NodeName, consensus: Arc<Consensus>) {
         let mut listeners = self.listeners.lock();
         listeners.insert(name, consensus);
     }
@@ -34,7 +34,7 @@ impl FakeNetwork {
     }
 }
 
-pub struct FakeTransport(pub Arc<FakeNetwork>);
+pub(crate) struct FakeTransport(pub Arc<FakeNetwork>);
 
 #[async_trait]
 impl RaftTransport for FakeTransport {
@@ -95,10 +95,10 @@ impl PeerApi for FakeTransport {
 
 /// The simulated gossip, identical for all nodes.
 #[derive(Default)]
-pub struct FakeGossip(Mutex<Arc<PeersView>>);
+pub(crate) struct FakeGossip(Mutex<Arc<PeersView>>);
 
 impl FakeGossip {
-    pub fn set(&self, view: PeersView) {
+    pub(crate) fn set(&self, view: PeersView) {
         *self.0.lock() = Arc::new(view);
     }
 }
@@ -110,7 +110,7 @@ impl MembershipApi for FakeGossip {
 }
 
 #[derive(Default)]
-pub struct EmptyHost(Mutex<BTreeMap<ShardId, Epoch>>);
+pub(crate) struct EmptyHost(Mutex<BTreeMap<ShardId, Epoch>>);
 
 #[async_trait]
 impl ShardHost for EmptyHost {

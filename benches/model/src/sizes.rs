@@ -9,7 +9,7 @@ const LARGEST: f64 = 1e9;
 const TAIL: f64 = 1.1;
 
 /// Returns the size of each shard. Repositories are assigned to shards by a hash of their ids, as in the index.
-pub fn of_shards(model: Model) -> Vec<u64> {
+pub(crate) fn of_shards(model: Model) -> Vec<u64> {
     let mut shards = vec![0; model.shards as usize];
     for number in 0..model.repositories {
         let (hash, size) = (splitmix64(2 * number), splitmix64(2 * number + 1));
@@ -22,7 +22,7 @@ pub fn of_shards(model: Model) -> Vec<u64> {
 }
 
 /// SplitMix64 as a hash of `number`. A binary cannot use the test kit, which is only a dev-dependency.
-pub fn splitmix64(number: u64) -> u64 {
+pub(crate) fn splitmix64(number: u64) -> u64 {
     let mut mixed = number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

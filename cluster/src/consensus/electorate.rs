@@ -31,7 +31,7 @@ impl Electorate {
     }
 
     /// Returns whether the group can decide without `leaving`, if only the members for which `stays` is true remain.
-    pub fn can_spare(&self, leaving: RaftId, stays: impl Fn(RaftId) -> bool) -> bool {
+    pub(crate) fn can_spare(&self, leaving: RaftId, stays: impl Fn(RaftId) -> bool) -> bool {
         self.sets.iter().filter(|voters| voters.contains(&leaving)).all(|voters| {
             voters.iter().filter(|id| **id != leaving && stays(**id)).count() * 2 > voters.len()
         })

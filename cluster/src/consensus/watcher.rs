@@ -50,7 +50,7 @@ impl StatusWatcher {
         }
     }
 
-    pub async fn run(self) {
+    pub(super) async fn run(self) {
         // Both end when the member stops, and the status says why.
         _ = tokio::join!(self.publish(), self.start_overdue_elections());
     }

@@ -18,7 +18,7 @@ use chitchat::{ChitchatEnvelope, ChitchatMessage, Deserializable, ProtocolVersio
 use tokio::time::{Instant, sleep, timeout};
 
 /// The largest UDP payload over IPv4, and so chitchat's largest message.
-pub const LARGEST_MESSAGE: usize = 65_507;
+pub(crate) const LARGEST_MESSAGE: usize = 65_507;
 /// Time after which a datagram within this machine counts as lost.
 const WAIT: Duration = Duration::from_millis(500);
 /// Interval between attempts to read. The datagram has nearly always arrived when the send returns, so our sockets are
@@ -30,7 +30,7 @@ const NO_MORE_BLOCKS: u8 = 0;
 const SYN_ACK: u8 = 1;
 const ACK: u8 = 2;
 
-pub struct Encoder {
+pub(crate) struct Encoder {
     chitchat: ChitchatSocket,
     ours: UdpSocket,
     our_address: SocketAddr,
@@ -38,13 +38,16 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    pub async fn open() -> anyhow::Result<Self> {
+    pub(crate) async fn open() -> anyhow::Result<Self> {
         let chitchat = ChitchatSocket::open(LOOPBACK).await?;
         let (ours, our_address) = connected_to(&chitchat)?;
         Ok(Self { chitchat, ours, our_address, buffer: vec![0; LARGEST_MESSAGE + 1] })
     }
 
-    pub async fn encode(&mut self, mut envelope: ChitchatEnvelope) -> anyhow::Result<Vec<u8>> {
+    pub(crate) async fn encode(
+        &mut self,
+        mut envelope: ChitchatEnvelope,
+    ) -> anyhow::Result<Vec<u8>> {
         let delta = match &mut envelope.message {
             ChitchatMessage::SynAck { delta, .. } | ChitchatMessage::Ack { delta } => {
                 Some(std::mem::take(delta))
@@ -84,7 +87,7 @@ impl Encoder {
 ///
 /// chitchat's socket silently drops invalid messages. So a message that does not arrive at once is followed by a
 /// marker, a valid message from another socket. When the marker arrives first, the message was invalid.
-pub struct Decoder {
+pub(super) struct Decoder {
     chitchat: ChitchatSocket,
     ours: UdpSocket,
     our_address: SocketAddr,
@@ -94,7 +97,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    pub async fn open() -> anyhow::Result<Self> {
+    pub(super) async fn open() -> anyhow::Result<Self> {
         let chitchat = ChitchatSocket::open(LOOPBACK).await?;
         let (ours, our_address) = connected_to(&chitchat)?;
         let (marks, marks_address) = connected_to(&chitchat)?;
@@ -108,7 +111,10 @@ impl Decoder {
     ///
     /// # Errors
     /// When a datagram is lost within this machine. The decoder can still be used.
-    pub async fn decode(&mut self, message: &[u8]) -> anyhow::Result<Option<ChitchatEnvelope>> {
+    pub(super) async fn decode(
+        &mut self,
+        message: &[u8],
+    ) -> anyhow::Result<Option<ChitchatEnvelope>> {
         if message.len() > LARGEST_MESSAGE {
             return Ok(None);
         }

@@ -51,7 +51,7 @@ pub(super) struct AtomicCounters {
 }
 
 impl AtomicCounters {
-    pub fn refused(&self, reason: Rejection, from: SocketAddr) {
+    pub(super) fn refused(&self, reason: Rejection, from: SocketAddr) {
         let (count, throttle) = &self.refused[reason as usize];
         let count = add(count, 1);
         if throttle.allow() {
@@ -64,11 +64,11 @@ impl AtomicCounters {
         }
     }
 
-    pub fn other_keys(&self) -> Vec<SocketAddr> {
+    pub(super) fn other_keys(&self) -> Vec<SocketAddr> {
         self.other_keys.addresses()
     }
 
-    pub fn hostile_value(&self, node: &str, error: &dyn std::fmt::Display) {
+    pub(crate) fn hostile_value(&self, node: &str, error: &dyn std::fmt::Display) {
         let count = add(&self.hostile_values.0, 1);
         if self.hostile_values.1.allow() {
             let node: String = node.escape_debug().take(80).collect();
@@ -76,31 +76,31 @@ impl AtomicCounters {
         }
     }
 
-    pub fn overrun(&self) {
+    pub(crate) fn overrun(&self) {
         let count = add(&self.overrun.0, 1);
         if self.overrun.1.allow() {
             tracing::warn!(count, "gossip packets dropped: the receive queue is full");
         }
     }
 
-    pub fn send_failed(&self, to: SocketAddr, error: &dyn std::fmt::Display) {
+    pub(crate) fn send_failed(&self, to: SocketAddr, error: &dyn std::fmt::Display) {
         let count = add(&self.send_failures.0, 1);
         if self.send_failures.1.allow() {
             tracing::warn!(%to, count, "gossip cannot be sent: {error}");
         }
     }
 
-    pub fn sent(&self, bytes: usize) {
+    pub(super) fn sent(&self, bytes: usize) {
         add(&self.packets_sent, 1);
         add(&self.bytes_sent, bytes as u64);
     }
 
-    pub fn received(&self, bytes: usize) {
+    pub(super) fn received(&self, bytes: usize) {
         add(&self.packets_received, 1);
         add(&self.bytes_received, bytes as u64);
     }
 
-    pub fn read(&self) -> Counters {
+    pub(super) fn read(&self) -> Counters {
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let refused = Rejection::ALL.map(|reason| (reason, of(&self.refused[reason as usize].0)));
         Counters {
@@ -149,7 +149,7 @@ pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 
 impl LogThrottle {
     /// Returns whether a message may be logged now. If so, the next interval starts.
-    pub fn allow(&self) -> bool {
+    pub(crate) fn allow(&self) -> bool {
         let mut last = self.0.lock();
         let due = last.is_none_or(|last| last.elapsed() >= LOG_EVERY);
         if due {

@@ -29,9 +29,9 @@ const SEEDS_WHILE_ALONE: usize = 5;
 const INTERVALS_PER_SEED: u64 = 10;
 
 type Peers = watch::Receiver<Arc<BTreeMap<NodeName, Peer>>>;
-pub type SeedAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;
+pub(crate) type SeedAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;
 
-pub struct SeedResolver {
+pub(crate) struct SeedResolver {
     pub seed: Seed,
     pub resolver: Arc<dyn Resolve>,
     pub over_ipv6: bool,
@@ -41,7 +41,7 @@ pub struct SeedResolver {
 
 impl SeedResolver {
     /// Updates `found` until its receivers are gone.
-    pub async fn run(self, found: watch::Sender<SeedAddresses>) {
+    pub(crate) async fn run(self, found: watch::Sender<SeedAddresses>) {
         let throttle = LogThrottle::default();
         let seed = &self.seed;
         while !found.is_closed() {
@@ -80,7 +80,7 @@ fn has_live_peer(me: &NodeName, peers: &Peers) -> bool {
     peers.borrow().values().any(|peer| peer.name != *me && peer.alive())
 }
 
-pub async fn contact_seeds(
+pub(crate) async fn contact_seeds(
     handle: Arc<ChitchatHandle>,
     me: NodeName,
     myself: BTreeSet<SocketAddr>,

@@ -4,51 +4,51 @@
 //! other's values. Unknown keys are ignored.
 
 /// `host:port` of the HTTP API.
-pub const HTTP: &str = "http";
+pub(crate) const HTTP: &str = "http";
 /// `host:port` for calls between nodes.
-pub const GRPC: &str = "grpc";
+pub(crate) const GRPC: &str = "grpc";
 /// The Raft id of the node's disk, in decimal; `0` for none.
-pub const RAFT_ID: &str = "raft.id";
-pub const RAFT_GROUP: &str = "raft.group";
+pub(crate) const RAFT_ID: &str = "raft.id";
+pub(crate) const RAFT_GROUP: &str = "raft.group";
 /// The newest committed voters that the node has heard of; empty if there are none.
-pub const RAFT_VOTERS: &str = "raft.voters";
-pub const VERSION: &str = "version";
+pub(crate) const RAFT_VOTERS: &str = "raft.voters";
+pub(crate) const VERSION: &str = "version";
 /// A failure domain, such as an availability zone; empty if not configured.
-pub const ZONE: &str = "zone";
+pub(crate) const ZONE: &str = "zone";
 /// Relative capacity; 100 is standard.
-pub const CAPACITY: &str = "capacity";
+pub(crate) const CAPACITY: &str = "capacity";
 /// `1` if the node answers requests.
-pub const READY: &str = "ready";
+pub(crate) const READY: &str = "ready";
 /// `1` if the node is handing its shards over to other nodes.
-pub const DRAINING: &str = "draining";
+pub(crate) const DRAINING: &str = "draining";
 /// `1` in a node's last message: it stops, and peers need not wait for its heartbeat timeout.
-pub const LEFT: &str = "left";
-pub const MAP_VERSION: &str = "map.version";
-pub const LOAD: &str = "load.permille";
-pub const DISK_TOTAL: &str = "disk.total";
+pub(crate) const LEFT: &str = "left";
+pub(crate) const MAP_VERSION: &str = "map.version";
+pub(crate) const LOAD: &str = "load.permille";
+pub(crate) const DISK_TOTAL: &str = "disk.total";
 /// Free bytes on the disk, in steps of about a thousandth of the disk.
-pub const DISK_FREE: &str = "disk.free";
-pub const SHARDS_SERVING: &str = "shards.serving";
+pub(crate) const DISK_FREE: &str = "disk.free";
+pub(crate) const SHARDS_SERVING: &str = "shards.serving";
 /// Prefix of the keys with the sizes of the node's own shards. The number of a block of 256 shards follows it.
-pub const SHARD_SIZES: &str = "shards.sizes.";
+pub(crate) const SHARD_SIZES: &str = "shards.sizes.";
 /// Like [`SHARD_SIZES`], for owned shards that are read-only because the node cannot reach the database.
-pub const READ_ONLY_SIZES: &str = "shards.read-only.";
+pub(crate) const READ_ONLY_SIZES: &str = "shards.read-only.";
 /// Progress of the shards that are being restored or copied to the node; empty if there are none.
-pub const RESTORES: &str = "restores";
+pub(crate) const RESTORES: &str = "restores";
 /// Prefix of all keys of a node's [`Holdings`](super::Holdings).
-pub const HOLDINGS: &str = "holdings.";
+pub(crate) const HOLDINGS: &str = "holdings.";
 /// Prefix of the keys with the node's complete and current copies. The number of a block of 256 shards follows it.
-pub const COPIES: &str = "holdings.copies.";
+pub(crate) const COPIES: &str = "holdings.copies.";
 /// Like [`COPIES`], for the shards that the node searches while it restores them.
-pub const SEARCHED: &str = "holdings.searched.";
+pub(crate) const SEARCHED: &str = "holdings.searched.";
 /// Like [`SHARD_SIZES`], for all bytes of every shard on the node's disk.
-pub const DISK_BYTES: &str = "holdings.bytes.";
+pub(crate) const DISK_BYTES: &str = "holdings.bytes.";
 /// `1` if the node's disk has the space and inodes for indexing.
-pub const CAN_WRITE: &str = "holdings.writes";
+pub(crate) const CAN_WRITE: &str = "holdings.writes";
 /// `1` if the node reaches the database.
-pub const DATABASE: &str = "holdings.database";
+pub(crate) const DATABASE: &str = "holdings.database";
 /// `1` if the database has recently refused a further connection of the node.
-pub const LACKS_CONNECTIONS: &str = "holdings.lacks-connections";
+pub(crate) const LACKS_CONNECTIONS: &str = "holdings.lacks-connections";
 /// `1` if the database refuses the node's password, which comes from a file.
 pub(super) const AWAITS_PASSWORD: &str = "holdings.awaits-password";
 /// Like [`COPIES`], for the replicas that can be searched, but lack a mirror or are behind.

@@ -16,7 +16,7 @@ pub mod facts;
 mod fixtures;
 mod group;
 mod holdings;
-pub mod keys;
+pub(crate) mod keys;
 mod membership;
 mod observe;
 pub mod resolve;

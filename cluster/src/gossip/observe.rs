@@ -20,7 +20,7 @@ use super::keys;
 use crate::name::NodeName;
 
 /// The phi above which chitchat's failure detector treats a node as dead. Searches then avoid it.
-pub const PHI_THRESHOLD: f64 = 8.0;
+pub(crate) const PHI_THRESHOLD: f64 = 8.0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
@@ -64,7 +64,7 @@ impl Peer {
 
 /// chitchat's state for one generation of a node.
 #[derive(Clone, Debug)]
-pub struct NodeSample {
+pub(super) struct NodeSample {
     pub id: ChitchatId,
     pub heartbeat: u64,
     /// How much later than usual the state was read. A new heartbeat is dated back by it, or its timeout would be late.
@@ -79,7 +79,7 @@ pub struct NodeSample {
     pub detection_timeout: Option<Duration>,
 }
 
-pub struct Observer {
+pub(super) struct Observer {
     me: ChitchatId,
     heartbeat_timeout: Duration,
     counting: Arc<AtomicCounters>,
@@ -111,7 +111,7 @@ struct TrackedNode {
 }
 
 impl Observer {
-    pub fn new(
+    pub(super) fn new(
         me: ChitchatId,
         interval: Duration,
         heartbeat_timeout: Duration,
@@ -132,22 +132,26 @@ impl Observer {
     }
 
     /// Returns the highest version that has been read among a node's gossiped values.
-    pub fn version(&self, id: &ChitchatId) -> u64 {
+    pub(super) fn version(&self, id: &ChitchatId) -> u64 {
         self.known.get(id).map_or(0, |known| known.version)
     }
 
     /// Returns a later generation of this node's name, if it was alive at the same time as this process.
-    pub fn superseded(&self) -> Option<&ChitchatId> {
+    pub(super) fn superseded(&self) -> Option<&ChitchatId> {
         self.superseded.as_ref()
     }
 
     /// Returns the reports of the nodes that were last observed.
-    pub fn holdings(&self) -> &HoldingsView {
+    pub(super) fn holdings(&self) -> &HoldingsView {
         &self.holdings
     }
 
     /// Merges chitchat's current state, and returns all nodes.
-    pub fn observe(&mut self, now: Instant, samples: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
+    pub(super) fn observe(
+        &mut self,
+        now: Instant,
+        samples: Vec<NodeSample>,
+    ) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
         self.observations += 1;
         self.holdings.clear();

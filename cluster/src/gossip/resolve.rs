@@ -30,7 +30,7 @@ pub trait Resolve: Send + Sync + 'static {
 /// Uses the system's name servers and hosts file. The configuration is read for each lookup and answers are not cached,
 /// because names are resolved again to find changes.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SystemResolver {
+pub(crate) struct SystemResolver {
     /// Replaces the system's name servers in tests.
     #[cfg(test)]
     server: Option<std::net::SocketAddr>,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::name::ShardId;
 
 /// Maximum number of shards whose progress is gossiped. Further shards appear when earlier ones have finished.
-pub const MAX_GOSSIPED: usize = 8;
+pub(super) const MAX_GOSSIPED: usize = 8;
 /// Size limit of the text: for each shard, a number of 10 digits, three of 20, and separators.
 const MAX_BYTES: usize = MAX_GOSSIPED * 74;
 

@@ -40,7 +40,7 @@ const DATAGRAM: usize = 65_507;
 /// Maximum bytes of a message in one packet.
 const MAX_PAYLOAD: usize = DATAGRAM - HEADER - TAG;
 /// Minimum length of a cluster key, which is the length of the derived key.
-pub const MIN_KEY_BYTES: usize = 32;
+pub(crate) const MIN_KEY_BYTES: usize = 32;
 /// Maximum difference between a packet's timestamp and this node's clock, in milliseconds.
 pub const MAX_SKEW_MS: u64 = 120_000;
 /// Size of the replay window: a packet may arrive this many packets late.

@@ -16,7 +16,7 @@ const MAX_TARGETS: usize = 64;
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum Seed {
+pub(super) enum Seed {
     Address(SocketAddr),
     /// A DNS name with A and AAAA records, and the port.
     #[display("{_0}:{_1}")]
@@ -34,7 +34,7 @@ pub struct BadSeed(String);
 
 impl Seed {
     /// Parses a seed; `default_port` applies to addresses and names without a port.
-    pub fn parse(text: &str, default_port: u16) -> Result<Self, BadSeed> {
+    pub(super) fn parse(text: &str, default_port: u16) -> Result<Self, BadSeed> {
         let bad = || BadSeed(text.escape_debug().take(80).collect());
         if let Ok(address) = text.parse::<SocketAddr>() {
             return Some(address).filter(|to| to.port() != 0).map(Self::Address).ok_or_else(bad);
@@ -60,7 +60,7 @@ impl Seed {
         }
     }
 
-    pub async fn addresses(
+    pub(super) async fn addresses(
         &self,
         resolver: &dyn Resolve,
     ) -> Result<BTreeSet<SocketAddr>, ResolveError> {
@@ -71,7 +71,7 @@ impl Seed {
         }
     }
 
-    pub fn is_name(&self) -> bool {
+    pub(crate) fn is_name(&self) -> bool {
         !matches!(self, Self::Address(_))
     }
 }

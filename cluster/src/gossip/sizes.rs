@@ -10,9 +10,9 @@ use std::fmt::Write;
 
 use crate::name::ShardId;
 
-pub const BLOCK: u32 = 256;
+pub(crate) const BLOCK: u32 = 256;
 /// Maximum number of blocks, for 65,536 shards.
-pub const MAX_BLOCKS: u32 = 256;
+pub(crate) const MAX_BLOCKS: u32 = 256;
 /// Number of size steps between two powers of two.
 const STEPS: f64 = 16.0;
 /// The largest step: two characters of base 32.
@@ -20,7 +20,7 @@ const LARGEST: u32 = 1_023;
 const DIGITS: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 
 /// Returns the encoded text of each non-empty block, by block number.
-pub fn write(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<u32, String> {
+pub(super) fn write(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<u32, String> {
     let mut blocks: BTreeMap<u32, String> = BTreeMap::new();
     for (shard, bytes) in sizes.iter().filter(|(shard, _)| shard.0 / BLOCK < MAX_BLOCKS) {
         let text = blocks.entry(shard.0 / BLOCK).or_default();
@@ -32,7 +32,7 @@ pub fn write(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<u32, String> {
 }
 
 /// Parses a block's text; `None` if [`write()`] cannot have produced it.
-pub fn read(block: u32, text: &str) -> Option<Vec<(ShardId, u64)>> {
+pub(super) fn read(block: u32, text: &str) -> Option<Vec<(ShardId, u64)>> {
     let bytes = text.as_bytes();
     if block >= MAX_BLOCKS || !bytes.len().is_multiple_of(4) || bytes.len() > 4 * BLOCK as usize {
         return None;
@@ -50,7 +50,7 @@ pub fn read(block: u32, text: &str) -> Option<Vec<(ShardId, u64)>> {
     Some(sizes)
 }
 
-pub fn block(block: u32) -> std::ops::Range<ShardId> {
+pub(super) fn block(block: u32) -> std::ops::Range<ShardId> {
     ShardId(block * BLOCK)..ShardId((block + 1) * BLOCK)
 }
 

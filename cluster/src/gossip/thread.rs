@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
-pub struct GossipThread {
+pub(crate) struct GossipThread {
     handle: Handle,
     /// Dropped to stop the thread.
     running: Mutex<Option<oneshot::Sender<Infallible>>>,
@@ -19,7 +19,7 @@ pub struct GossipThread {
 }
 
 impl GossipThread {
-    pub async fn start() -> io::Result<Self> {
+    pub(crate) async fn start() -> io::Result<Self> {
         let (running, stopped) = oneshot::channel();
         let (alive, ended) = watch::channel(());
         let (sender, built) = oneshot::channel();
@@ -41,21 +41,21 @@ impl GossipThread {
         Ok(Self { handle, running: Mutex::new(Some(running)), ended })
     }
 
-    pub fn handle(&self) -> &Handle {
+    pub(crate) fn handle(&self) -> &Handle {
         &self.handle
     }
 
     /// Tells the thread to drop its tasks, without waiting for it to end.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.running.lock().take();
     }
 
-    pub fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.running.lock().is_none()
     }
 
     /// Waits until all tasks are dropped and their sockets are closed.
-    pub async fn ended(&self) {
+    pub(crate) async fn ended(&self) {
         let mut ended = self.ended.clone();
         while ended.changed().await.is_ok() {}
     }

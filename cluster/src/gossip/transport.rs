@@ -26,19 +26,19 @@ const MAX_QUEUED: usize = 256;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The keys in use, shared by the sender and the receiver.
-pub struct Seals {
+pub(crate) struct Seals {
     cluster: Uuid,
     sealer: Mutex<Sealer>,
     opener: Mutex<Opener>,
 }
 
 impl Seals {
-    pub fn new(keys: &ClusterKeys, cluster: Uuid) -> Result<Self, SealError> {
+    pub(crate) fn new(keys: &ClusterKeys, cluster: Uuid) -> Result<Self, SealError> {
         let sealer = Mutex::new(Sealer::new(&keys.current, cluster)?);
         Ok(Self { cluster, sealer, opener: Mutex::new(Opener::new(keys, cluster)) })
     }
 
-    pub fn replace(&self, keys: &ClusterKeys) -> Result<(), SealError> {
+    pub(crate) fn replace(&self, keys: &ClusterKeys) -> Result<(), SealError> {
         let sealer = Sealer::new(&keys.current, self.cluster)?;
         *self.sealer.lock() = sealer;
         self.opener.lock().replace_keys(keys);
@@ -47,12 +47,12 @@ impl Seals {
 }
 
 /// Gives chitchat a socket that is already bound; chitchat expects a transport to open its own.
-pub struct SealedTransport {
+pub(crate) struct SealedTransport {
     socket: Mutex<Option<SealedSocket>>,
 }
 
 impl SealedTransport {
-    pub async fn new(
+    pub(crate) async fn new(
         socket: Arc<UdpSocket>,
         seals: Arc<Seals>,
         counting: Arc<AtomicCounters>,

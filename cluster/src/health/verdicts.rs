@@ -34,7 +34,7 @@ struct Suspect {
 impl Verdicts {
     /// Records the reports, and returns the nodes that have ceased to be impaired. `watched` is the time since this
     /// process was last paused.
-    pub fn observe(
+    pub(crate) fn observe(
         &mut self,
         (peers, holdings): (&PeersView, &HoldingsView),
         now: Duration,
@@ -80,15 +80,15 @@ impl Verdicts {
     }
 
     /// Returns whether a node is impaired, or will be if its failures last.
-    pub fn is_suspect(&self, name: &NodeName) -> bool {
+    pub(crate) fn is_suspect(&self, name: &NodeName) -> bool {
         self.suspects.contains_key(name)
     }
 
-    pub fn is_impaired(&self, name: &NodeName) -> bool {
+    pub(crate) fn is_impaired(&self, name: &NodeName) -> bool {
         self.suspects.get(name).is_some_and(|suspect| suspect.is_impaired)
     }
 
-    pub fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
+    pub(crate) fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
         let impaired = self.suspects.iter().filter(|(_, suspect)| suspect.is_impaired);
         impaired.map(|(name, suspect)| (name.clone(), suspect.cause)).collect()
     }

@@ -45,7 +45,7 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub fn new(config: &PeersConfig) -> Result<Self, PeersError> {
+    pub(super) fn new(config: &PeersConfig) -> Result<Self, PeersError> {
         let cluster = config.cluster.to_string();
         Ok(Self {
             cluster: config.cluster,

@@ -32,7 +32,7 @@ pub(super) struct SelfSigned {
 }
 
 impl SelfSigned {
-    pub fn new(key: &ClusterKey) -> Result<Self, PeersError> {
+    pub(super) fn new(key: &ClusterKey) -> Result<Self, PeersError> {
         let key = key_pair(key)?;
         let params = CertificateParams::new([SERVER_NAME.to_owned()]);
         let certificate = params.and_then(|params| params.self_signed(&key));
@@ -57,7 +57,7 @@ pub(super) struct KeyVerifier {
 }
 
 impl KeyVerifier {
-    pub fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
+    pub(super) fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let mut public_keys = Vec::new();
         for key in [&keys.current].into_iter().chain(&keys.other) {
             public_keys.push(key_pair(key)?.subject_public_key_info());

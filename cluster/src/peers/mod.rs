@@ -41,14 +41,14 @@ use channel::Identity;
 use releases::PlainNodes;
 use tls::TlsSettings;
 
-pub const CLUSTER_HEADER: &str = "aeterna-cluster";
-pub const FROM_HEADER: &str = "aeterna-from";
-pub const TO_HEADER: &str = "aeterna-to";
-pub const PROOF_HEADER: &str = "aeterna-proof";
+pub(crate) const CLUSTER_HEADER: &str = "aeterna-cluster";
+pub(crate) const FROM_HEADER: &str = "aeterna-from";
+pub(crate) const TO_HEADER: &str = "aeterna-to";
+pub(crate) const PROOF_HEADER: &str = "aeterna-proof";
 /// Size limit of a message of a search or forwarded request.
-pub const MAX_DATA_BYTES: usize = 64 << 20;
+pub(crate) const MAX_DATA_BYTES: usize = 64 << 20;
 /// Size limit of a message of the Raft group, a shard map or a proposal.
-pub const MAX_CONTROL_BYTES: usize = 4 << 20;
+pub(crate) const MAX_CONTROL_BYTES: usize = 4 << 20;
 /// Maximum number of open connections. The least recently used one is closed first.
 const MAX_CHANNELS: usize = 2_048;
 

@@ -70,13 +70,13 @@ pub(super) struct Prover {
 }
 
 impl Prover {
-    pub fn new(key: &ClusterKey) -> Result<Self, PeersError> {
+    pub(super) fn new(key: &ClusterKey) -> Result<Self, PeersError> {
         let mut session = SessionId::default();
         rand::fill(&mut session).map_err(|_| PeersError::Library)?;
         Ok(Self { key_id: key.id, key: derived(key)?, session, counter: AtomicU64::new(0) })
     }
 
-    pub fn prove(&self, claim: &Claim, now_ms: u64) -> String {
+    pub(crate) fn prove(&self, claim: &Claim, now_ms: u64) -> String {
         let counter = self.counter.fetch_add(1, Ordering::Relaxed) + 1;
         let tag = hmac::sign(&self.key, &claim.text(&self.session, counter, now_ms));
         let key = hex_string(&self.key_id);
@@ -92,14 +92,14 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
+    pub(super) fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let keys = [&keys.current].into_iter().chain(&keys.other);
         let keys = keys.map(|key| Ok((key.id, derived(key)?))).collect::<Result<_, _>>()?;
         Ok(Self { keys, sessions: Mutex::new(Sessions::new()) })
     }
 
     /// Accepts a proof that is valid, recent and new.
-    pub fn verify(&self, proof: &str, claim: &Claim, now_ms: u64) -> Result<(), Refusal> {
+    pub(super) fn verify(&self, proof: &str, claim: &Claim, now_ms: u64) -> Result<(), Refusal> {
         let proof = Proof::read(proof).ok_or(Refusal::Malformed)?;
         let key = self.keys.iter().find(|(id, _)| *id == proof.key).ok_or(Refusal::Key)?;
         let text = claim.text(&proof.session, proof.counter, proof.sent_ms);

@@ -36,7 +36,7 @@ impl Peers {
 }
 
 impl PlainNodes {
-    pub fn transport_to(&self, name: &NodeName, address: &str) -> Transport {
+    pub(crate) fn transport_to(&self, name: &NodeName, address: &str) -> Transport {
         let Some(gossip) = self.0.get() else { return Transport::Tls };
         match gossip.borrow().get(name) {
             Some(peer) if lacks_tls(peer) && peer.facts.grpc == address => Transport::Plain,
@@ -45,7 +45,7 @@ impl PlainNodes {
     }
 
     /// Returns whether there is such a node, so that an unencrypted connection may be accepted.
-    pub async fn exist(&self) -> bool {
+    pub(crate) async fn exist(&self) -> bool {
         self.wait_for(|view| view.values().any(lacks_tls)).await
     }
 

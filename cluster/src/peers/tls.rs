@@ -69,7 +69,7 @@ pub(super) struct TlsSettings {
 }
 
 impl TlsSettings {
-    pub fn configured(tls: &PeerTls) -> Result<Self, PeersError> {
+    pub(super) fn configured(tls: &PeerTls) -> Result<Self, PeersError> {
         let server = server_config(&tls.certificate, &tls.key, tls.verifier()?)?;
         let mut client = client_config(&tls.certificate, &tls.key)
             .ca_certificate(Certificate::from_pem(&tls.authorities));
@@ -82,7 +82,7 @@ impl TlsSettings {
         Ok(settings)
     }
 
-    pub fn derived(keys: &ClusterKeys) -> Result<Self, PeersError> {
+    pub(super) fn derived(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let SelfSigned { certificate, key } = SelfSigned::new(&keys.current)?;
         let verifier = Arc::new(KeyVerifier::new(keys)?);
         let certificate = certificate.as_bytes();
@@ -94,11 +94,11 @@ impl TlsSettings {
         })
     }
 
-    pub fn is_derived(&self) -> bool {
+    pub(crate) fn is_derived(&self) -> bool {
         self.key_verifier.is_some()
     }
 
-    pub fn secure(&self, endpoint: Endpoint) -> Result<Endpoint, PeersError> {
+    pub(crate) fn secure(&self, endpoint: Endpoint) -> Result<Endpoint, PeersError> {
         let client = self.client.clone();
         let secured = match &self.key_verifier {
             Some(verifier) => endpoint.tls_config_with_verifier(client, Arc::clone(verifier) as _),

@@ -34,7 +34,7 @@ pub use context::{Context, Return, Space};
 pub const OVERLOAD_PERCENT: u64 = 125;
 /// Lower limit of the bytes that a node owns after [`rebalance`], in percent of its share. With very large shards, a
 /// node may stay below it.
-pub const UNDERLOAD_PERCENT: u64 = 75;
+pub(crate) const UNDERLOAD_PERCENT: u64 = 75;
 /// Bytes added to each shard's size to get its weight, so that empty shards are spread as well.
 pub const SHARD_OVERHEAD: u64 = 1 << 20;
 

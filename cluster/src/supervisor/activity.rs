@@ -40,7 +40,7 @@ pub struct SupervisorStatus {
 pub(super) struct Activity(Mutex<SupervisorStatus>);
 
 impl Activity {
-    pub fn begin(&self, shard: ShardId, step: Step) {
+    pub(super) fn begin(&self, shard: ShardId, step: Step) {
         let mut status = self.0.lock();
         let before = status.doing.get(&shard).filter(|active| active.step == step);
         let failures = before.map_or(0, |active| active.failures);
@@ -48,11 +48,11 @@ impl Activity {
         status.doing.insert(shard, ActiveStep { step, since, failures });
     }
 
-    pub fn end(&self, shard: ShardId) {
+    pub(super) fn end(&self, shard: ShardId) {
         self.0.lock().doing.remove(&shard);
     }
 
-    pub fn fail(&self, shard: ShardId, error: &str) {
+    pub(super) fn fail(&self, shard: ShardId, error: &str) {
         let mut status = self.0.lock();
         let Some(active) = status.doing.get_mut(&shard) else { return };
         active.failures = active.failures.saturating_add(1);
@@ -60,15 +60,15 @@ impl Activity {
         status.note(&what);
     }
 
-    pub fn note(&self, what: &str) {
+    pub(super) fn note(&self, what: &str) {
         self.0.lock().note(what);
     }
 
-    pub fn set_leads(&self, leads: bool) {
+    pub(crate) fn set_leads(&self, leads: bool) {
         self.0.lock().leads = leads;
     }
 
-    pub fn status(&self) -> SupervisorStatus {
+    pub(super) fn status(&self) -> SupervisorStatus {
         self.0.lock().clone()
     }
 }

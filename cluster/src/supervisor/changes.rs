@@ -22,7 +22,7 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub fn observe(
+    pub(super) fn observe(
         &mut self,
         map: &ShardMap,
         copies: usize,

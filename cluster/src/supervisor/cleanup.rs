@@ -36,7 +36,7 @@ struct SpareShard {
 }
 
 impl Shared {
-    pub async fn clean_up(self: Arc<Self>) {
+    pub(crate) async fn clean_up(self: Arc<Self>) {
         let mut spare: BTreeMap<ShardId, SpareShard> = BTreeMap::new();
         let (mut has_stayed, mut retention) = (false, Retention::default());
         loop {

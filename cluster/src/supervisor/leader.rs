@@ -66,7 +66,7 @@ impl Rest {
 }
 
 impl Shared {
-    pub async fn lead(self: Arc<Self>) {
+    pub(super) async fn lead(self: Arc<Self>) {
         let (start, mut rest) = (Instant::now(), Rest::default());
         let mut change: Option<JoinHandle<()>> = None;
         let mut ticks = interval(self.config.tick);

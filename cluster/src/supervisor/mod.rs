@@ -38,7 +38,7 @@ pub mod rules;
 mod run;
 mod sizes;
 mod stand_ins;
-pub mod steps;
+pub(crate) mod steps;
 mod swaps;
 pub mod view;
 

@@ -295,12 +295,12 @@ impl Observations {
         !self.nodes.keys().all(is_sound) || !self.lost_voters.is_empty() || self.departure.is_some()
     }
 
-    pub fn looked_at(&self) -> Duration {
+    pub(crate) fn looked_at(&self) -> Duration {
         self.looked_at
     }
 
     /// Returns whether a node's heartbeat had timed out at the last observation.
-    pub fn is_dead(&self, name: &NodeName) -> bool {
+    pub(crate) fn is_dead(&self, name: &NodeName) -> bool {
         self.nodes.get(name).is_some_and(|seen| seen.dead_since.is_some())
     }
 
@@ -372,7 +372,7 @@ impl Observations {
     }
 
     /// Records that a rebalancing check found no shard to move.
-    pub fn set_balanced(&mut self, now: Duration) {
+    pub(crate) fn set_balanced(&mut self, now: Duration) {
         self.balanced_at = Some(now);
     }
 

@@ -97,7 +97,7 @@ struct Retry {
 }
 
 impl Shared {
-    pub async fn reconcile(self: Arc<Self>) {
+    pub(crate) async fn reconcile(self: Arc<Self>) {
         let mut memory = ReconcilerState::default();
         let (mut maps, mut modes) = (self.router.watch(), self.mode.subscribe());
         loop {

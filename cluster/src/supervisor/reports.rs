@@ -19,7 +19,7 @@ pub(super) struct Reports {
 
 impl Reports {
     /// Notes which live nodes cannot write, and returns those that have just become able to write again.
-    pub fn observe(&mut self, peers: &PeersView, now: Duration) -> Vec<NodeName> {
+    pub(super) fn observe(&mut self, peers: &PeersView, now: Duration) -> Vec<NodeName> {
         let mut before = std::mem::take(&mut self.unwritable_since);
         let mut recovered = Vec::new();
         for (name, _) in peers.iter().filter(|(_, peer)| peer.alive()) {
@@ -35,30 +35,30 @@ impl Reports {
     }
 
     /// Returns whether a live node has been unable to write for at least `time`.
-    pub fn is_unwritable_for(&self, name: &NodeName, time: Duration, now: Duration) -> bool {
+    pub(crate) fn is_unwritable_for(&self, name: &NodeName, time: Duration, now: Duration) -> bool {
         self.unwritable_since.get(name).is_some_and(|since| now.saturating_sub(*since) >= time)
     }
 
-    pub fn can_write(&self, name: &NodeName) -> bool {
+    pub(super) fn can_write(&self, name: &NodeName) -> bool {
         self.holdings.get(name).is_none_or(|report| report.can_write)
     }
 
-    pub fn reaches_database(&self, name: &NodeName) -> bool {
+    pub(super) fn reaches_database(&self, name: &NodeName) -> bool {
         self.holdings.get(name).is_none_or(|report| report.reaches_database)
     }
 
-    pub fn machine(&self, name: &NodeName) -> Option<&str> {
+    pub(super) fn machine(&self, name: &NodeName) -> Option<&str> {
         self.holdings.get(name)?.machine.as_deref()
     }
 
     /// Returns whether a holder of a shard is alive, and its copy is complete and current.
-    pub fn has_copy(&self, peers: &PeersView, holder: &NodeName, shard: ShardId) -> bool {
+    pub(super) fn has_copy(&self, peers: &PeersView, holder: &NodeName, shard: ShardId) -> bool {
         peers.get(holder).is_some_and(|peer| peer.alive())
             && self.holdings.get(holder).is_none_or(|report| report.has_copy(shard))
     }
 
     /// Returns whether a present or recent holder of a shard has any of its files, current or not.
-    pub fn has_files(&self, holder: &NodeName, shard: ShardId) -> bool {
+    pub(super) fn has_files(&self, holder: &NodeName, shard: ShardId) -> bool {
         let report = self.holdings.get(holder);
         report.is_none_or(|report| report.has_copy(shard) || report.disk_bytes.contains_key(&shard))
     }

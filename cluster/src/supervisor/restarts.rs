@@ -24,7 +24,7 @@ pub(super) struct Intent {
 }
 
 impl Intent {
-    pub fn observe(
+    pub(super) fn observe(
         &mut self,
         (member, peer): (&Member, Option<&PeerView>),
         leads: bool,

@@ -20,7 +20,13 @@ struct Wait {
 
 impl Retention {
     /// Returns whether the node still expects shards.
-    pub fn observe(&mut self, map: &ShardMap, me: &NodeName, rules: &Rules, now: Instant) -> bool {
+    pub(super) fn observe(
+        &mut self,
+        map: &ShardMap,
+        me: &NodeName,
+        rules: &Rules,
+        now: Instant,
+    ) -> bool {
         let shards = || map.shards().iter();
         let is_due_a_share = rules.rebalance && map.shards().len() >= map.members().len();
         let owns = shards().any(|shard| shard.owner.as_ref() == Some(me));

@@ -200,7 +200,7 @@ fn spawn_monitored(
 impl Shared {
     /// Returns the command that adds this node as a member and clears its leaving mark; `None` before gossip shows the
     /// node.
-    pub fn join_command(&self) -> Option<Command> {
+    pub(crate) fn join_command(&self) -> Option<Command> {
         let (node, peers) = (self.router.me().clone(), self.membership.peers());
         let peer = peers.get(&node)?;
         Some(Command::Join { node, zone: peer.zone.clone(), capacity: peer.capacity.max(1) })

@@ -15,7 +15,7 @@ pub(super) struct Sizes {
 }
 
 impl Sizes {
-    pub fn learn_if_changed(&mut self, map: &ShardMap, peers: &Arc<PeersView>) {
+    pub(crate) fn learn_if_changed(&mut self, map: &ShardMap, peers: &Arc<PeersView>) {
         let is_current = self
             .source
             .as_ref()
@@ -27,7 +27,7 @@ impl Sizes {
     }
 
     /// Reads the reported sizes. A former owner's report is used only if no other size is known for the shard.
-    pub fn learn(&mut self, map: &ShardMap, peers: &PeersView) {
+    pub(crate) fn learn(&mut self, map: &ShardMap, peers: &PeersView) {
         self.source = None;
         for (name, peer) in peers {
             for (shard, bytes) in &peer.shard_bytes {
@@ -42,12 +42,12 @@ impl Sizes {
         self.bytes.retain(|shard, _| (shard.0 as usize) < shards);
     }
 
-    pub fn set(&mut self, shard: ShardId, bytes: u64) {
+    pub(super) fn set(&mut self, shard: ShardId, bytes: u64) {
         self.bytes.insert(shard, bytes);
     }
 
     /// Returns the size in bytes; 0 if unknown.
-    pub fn of(&self, shard: ShardId) -> u64 {
+    pub(super) fn of(&self, shard: ShardId) -> u64 {
         self.bytes.get(&shard).copied().unwrap_or(0)
     }
 }

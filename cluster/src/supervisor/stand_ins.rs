@@ -33,7 +33,7 @@ pub(super) struct StandIns {
 }
 
 impl StandIns {
-    pub fn new(heartbeat_timeout: Duration) -> Self {
+    pub(super) fn new(heartbeat_timeout: Duration) -> Self {
         let (recorded_epochs, is_excluded, unsearched_since, shards) = Default::default();
         let leader_heard_at = Instant::now();
         Self {
@@ -46,12 +46,12 @@ impl StandIns {
         }
     }
 
-    pub fn lacks_leader(&self) -> bool {
+    pub(super) fn lacks_leader(&self) -> bool {
         self.leader_heard_at.elapsed() >= self.heartbeat_timeout
     }
 
     /// Renews [`Self::shards`]. A stand-in stays until a holder that the map names searches its shard.
-    pub fn choose(
+    pub(super) fn choose(
         &mut self,
         (map, me): (&ShardMap, &NodeName),
         membership: &dyn MembershipApi,

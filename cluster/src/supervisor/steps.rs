@@ -23,7 +23,7 @@ pub enum Step {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct LocalShards<'a> {
+pub(crate) struct LocalShards<'a> {
     pub held: &'a BTreeMap<ShardId, HostedShard>,
     /// Shards handed over since this process started, with their epochs.
     pub handed_over: &'a BTreeMap<ShardId, Epoch>,
@@ -32,7 +32,11 @@ pub struct LocalShards<'a> {
 }
 
 /// Returns the next step for each shard that needs one. Shards that are being opened or closed need none.
-pub fn next_steps(map: &ShardMap, me: &NodeName, holding: LocalShards) -> BTreeMap<ShardId, Step> {
+pub(crate) fn next_steps(
+    map: &ShardMap,
+    me: &NodeName,
+    holding: LocalShards,
+) -> BTreeMap<ShardId, Step> {
     let shards = (0u32..).map(ShardId).zip(map.shards());
     let steps = shards.filter_map(|(number, shard)| {
         let held = holding.held.get(&number);
@@ -89,7 +93,7 @@ fn step_of_other(
 
 /// Returns the next step for each shard of a stopping node. Owned shards that were not handed over are uploaded and
 /// closed; all others are released.
-pub fn closing_steps(
+pub(crate) fn closing_steps(
     map: &ShardMap,
     me: &NodeName,
     holding: LocalShards,

@@ -89,7 +89,7 @@ pub(super) struct Swaps {
 
 impl Swaps {
     /// Records departures, to distinguish an undone drain from a restart.
-    pub fn observe(&mut self, map: &ShardMap, peers: &PeersView) {
+    pub(super) fn observe(&mut self, map: &ShardMap, peers: &PeersView) {
         let is_leaving = |name: &NodeName| map.members().get(name).is_some_and(|one| one.leaving);
         for (name, peer) in peers.iter().filter(|(name, _)| is_leaving(name)) {
             self.departures.entry(name.clone()).or_insert((peer.generation, None)).1 = None;
@@ -102,12 +102,17 @@ impl Swaps {
     }
 
     /// Returns whether time alone may change the plan.
-    pub fn is_waiting(&self) -> bool {
+    pub(super) fn is_waiting(&self) -> bool {
         self.departures.values().any(|(_, rejoined_at)| rejoined_at.is_some())
     }
 
     /// Plans the swaps among `successors` that are this node's, and those that it has proposed before.
-    pub fn plan(&mut self, map: &ShardMap, me: &NodeName, successors: BTreeMap<ShardId, NodeName>) {
+    pub(super) fn plan(
+        &mut self,
+        map: &ShardMap,
+        me: &NodeName,
+        successors: BTreeMap<ShardId, NodeName>,
+    ) {
         let own =
             |number: &ShardId| map.shard(*number).filter(|shard| shard.owner.as_ref() == Some(me));
         // The map refuses a swap with a node that was removed.
@@ -124,12 +129,12 @@ impl Swaps {
         self.planned = planned.collect();
     }
 
-    pub fn contains(&self, shard: ShardId) -> bool {
+    pub(super) fn contains(&self, shard: ShardId) -> bool {
         self.planned.contains_key(&shard)
     }
 
     /// Gives the planned shards the steps of a move whose copy is complete.
-    pub fn replace_steps(&self, steps: &mut BTreeMap<ShardId, Step>, local: LocalShards) {
+    pub(crate) fn replace_steps(&self, steps: &mut BTreeMap<ShardId, Step>, local: LocalShards) {
         for (number, (epoch, _)) in &self.planned {
             let is_open = local.held.get(number).is_some_and(|held| {
                 held.epoch == *epoch
@@ -145,7 +150,7 @@ impl Swaps {
 
     /// Returns the assignments for the shards that are `ready`, or none while they wait for further ones. The caller must
     /// propose them.
-    pub fn next_batch(
+    pub(crate) fn next_batch(
         &mut self,
         (map, me): (&ShardMap, &NodeName),
         ready: &[ShardId],

@@ -3,7 +3,7 @@ use aeterna_proto::{NewestRequest, NewestResponse};
 use tonic::{Request, Response, Status};
 
 /// The service of a node that has uploaded nothing.
-pub struct NoUploads;
+pub(crate) struct NoUploads;
 
 #[tonic::async_trait]
 impl Uploads for NoUploads {

@@ -79,16 +79,20 @@ pub(crate) enum Owner {
 }
 
 impl<'q> Listing<'q> {
-    pub fn new(question: Option<&'q Question>, ecosystem: Ecosystem, pace: &'q Pace<'q>) -> Self {
+    pub(crate) fn new(
+        question: Option<&'q Question>,
+        ecosystem: Ecosystem,
+        pace: &'q Pace<'q>,
+    ) -> Self {
         Self { question, ecosystem, pace, file: Listed::default() }
     }
 
-    pub fn overflowed(&self) -> bool {
+    pub(crate) fn overflowed(&self) -> bool {
         self.file.items.len().max(self.file.pins.len()) > MAX_ITEMS || self.file.bytes > MAX_BYTES
     }
 
     /// No package is wanted once the reader has been stopped, so that its loops end quickly.
-    pub fn wants(&self, package: &str) -> bool {
+    pub(crate) fn wants(&self, package: &str) -> bool {
         self.wants_of(self.ecosystem, package)
     }
 
@@ -100,12 +104,12 @@ impl<'q> Listing<'q> {
     }
 
     /// Whether a line that cannot be read may hide a wanted entry.
-    pub fn concerns(&self, line: &str) -> bool {
+    pub(crate) fn concerns(&self, line: &str) -> bool {
         self.question.is_none_or(|question| question.is_named_in(line.as_bytes()))
     }
 
     /// Adds a manifest's entry, if it is wanted. Without a requirement, its version is unknown.
-    pub fn require(
+    pub(crate) fn require(
         &mut self,
         package: &str,
         at: usize,
@@ -121,7 +125,13 @@ impl<'q> Listing<'q> {
     }
 
     /// Adds a lock file's entry, if it is wanted.
-    pub fn lock(&mut self, package: &str, at: usize, version: Option<&str>, direct: Option<bool>) {
+    pub(crate) fn lock(
+        &mut self,
+        package: &str,
+        at: usize,
+        version: Option<&str>,
+        direct: Option<bool>,
+    ) {
         if self.wants(package) {
             let version = Version::locked(self.ecosystem, version);
             self.push(self.ecosystem, package, at, version, Role::Final { direct });
@@ -129,7 +139,13 @@ impl<'q> Listing<'q> {
     }
 
     /// Adds an action or image, if it is wanted.
-    pub fn refer(&mut self, ecosystem: Ecosystem, package: &str, at: usize, reference: &str) {
+    pub(crate) fn refer(
+        &mut self,
+        ecosystem: Ecosystem,
+        package: &str,
+        at: usize,
+        reference: &str,
+    ) {
         if self.wants_of(ecosystem, package) {
             let version = Version::of_reference(ecosystem, reference);
             self.push(ecosystem, package, at, version, Role::Final { direct: Some(true) });
@@ -158,14 +174,14 @@ impl<'q> Listing<'q> {
     }
 
     /// Counts the work and the memory for an item or a pin.
-    pub fn count(&mut self, bytes: usize) {
+    pub(crate) fn count(&mut self, bytes: usize) {
         self.file.bytes += bytes + MAX_VERSION_BYTES;
         // The next call of `wants` sees a failure.
         _ = self.pace.take(VERSION_STEPS);
     }
 
     /// Records the resolution of a requirement for a wanted package.
-    pub fn pin(&mut self, owner: Owner, requirement: Option<&str>, version: Option<&str>) {
+    pub(crate) fn pin(&mut self, owner: Owner, requirement: Option<&str>, version: Option<&str>) {
         let name = match &owner {
             Owner::Folder(name) | Owner::Crate(name) => name.as_str(),
             Owner::Workspace => "",
@@ -179,7 +195,7 @@ impl<'q> Listing<'q> {
 impl Listed {
     /// The versions that this lock file gives to an item of the manifest in the relative `folder`.
     /// There are none if the lock file does not cover the manifest, or is out of date.
-    pub fn resolve(&self, manifest: &Self, folder: &str, item: &Item) -> BTreeSet<&Version> {
+    pub(crate) fn resolve(&self, manifest: &Self, folder: &str, item: &Item) -> BTreeSet<&Version> {
         let range = VersionSet::of(item.ecosystem, &item.version);
         let allows = |version: &Version| match &range {
             Some(range) => {
@@ -212,7 +228,7 @@ impl Listed {
     }
 
     /// The versions that this lock file gives to the requirement of a resolution.
-    pub fn resolve_resolution(&self, requirement: &str) -> BTreeSet<&Version> {
+    pub(crate) fn resolve_resolution(&self, requirement: &str) -> BTreeSet<&Version> {
         let pins = self.pins.iter().filter(|pin| pin.requirement.as_deref() == Some(requirement));
         pins.map(|pin| &pin.version).collect()
     }

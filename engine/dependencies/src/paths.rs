@@ -58,12 +58,12 @@ const PATTERNS: &[(Format, &[&str])] = &[
 ];
 
 impl Format {
-    pub fn of(path: &str) -> Option<Self> {
+    pub(crate) fn of(path: &str) -> Option<Self> {
         let path = path.to_ascii_lowercase();
         PATTERNS.iter().find(|row| matches(row.1, &path)).map(|row| row.0)
     }
 
-    pub fn kind(self) -> Kind {
+    pub(crate) fn kind(self) -> Kind {
         match self {
             Self::PackageJson | Self::PnpmWorkspace | Self::YarnSettings => {
                 Kind::Manifest(Ecosystem::Npm)

@@ -37,30 +37,30 @@ static ABSENT: Node<'static> =
 
 impl<'a> Node<'a> {
     /// The member with this key, or an empty node.
-    pub fn get(&self, key: &str) -> &Node<'a> {
+    pub(crate) fn get(&self, key: &str) -> &Node<'a> {
         self.children.iter().rfind(|child| child.key == key).unwrap_or(&ABSENT)
     }
 
-    pub fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.children.iter().any(|child| child.key == key)
     }
 
-    pub fn text(&self) -> Option<&str> {
+    pub(crate) fn text(&self) -> Option<&str> {
         self.text.as_deref().map(|text| &text[..text.floor_char_boundary(MAX_TEXT_BYTES)])
     }
 
-    pub fn field(&self, key: &str) -> Option<&str> {
+    pub(crate) fn field(&self, key: &str) -> Option<&str> {
         self.get(key).text()
     }
 
     /// The children of the members that have one of these keys.
-    pub fn within(&self, keys: &[&str]) -> impl Iterator<Item = &Node<'a>> {
+    pub(crate) fn within(&self, keys: &[&str]) -> impl Iterator<Item = &Node<'a>> {
         let members = self.children.iter().filter(|child| keys.contains(&&*child.key));
         members.flat_map(|member| &member.children)
     }
 
     /// The members by key, for repeated lookups.
-    pub fn index(&self) -> HashMap<&str, &Node<'a>> {
+    pub(crate) fn index(&self) -> HashMap<&str, &Node<'a>> {
         self.children.iter().map(|child| (&*child.key, child)).collect()
     }
 }

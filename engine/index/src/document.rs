@@ -243,13 +243,13 @@ impl OmitReason {
     ];
 
     /// Returns the reason stored as this number.
-    pub fn from_u8(number: u8) -> Option<Self> {
+    pub(crate) fn from_u8(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|reason| *reason as u8 == number)
     }
 
     /// Whether a search may miss text for this reason. Binary content, links, submodules and LFS pointers have no text
     /// in the repository.
-    pub fn may_hide_text(self) -> bool {
+    pub(crate) fn may_hide_text(self) -> bool {
         match self {
             Self::TooLarge | Self::Missing | Self::Corrupt => true,
             Self::Binary

@@ -13,13 +13,13 @@ use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
 ///
 /// Grams of another version must not be searched: a new Unicode version in `regex-syntax` can give a character a case
 /// pair that it did not have. A test compares the tables with this number.
-pub const FOLD_VERSION: u32 = 1;
+pub(crate) const FOLD_VERSION: u32 = 1;
 
 /// Bits of one folded byte in a [`Gram`].
-pub const BYTE_BITS: u32 = 7;
+pub(crate) const BYTE_BITS: u32 = 7;
 
 /// One more than the largest [`Gram`].
-pub const GRAM_COUNT: u32 = 1 << (3 * BYTE_BITS);
+pub(crate) const GRAM_COUNT: u32 = 1 << (3 * BYTE_BITS);
 
 /// The 7-bit slots that folded ASCII text does not use: upper-case letters, and control characters that do not occur in
 /// text. Bytes from 0x80 on are mapped to these slots.
@@ -55,7 +55,7 @@ const LEAD_GROUPS: [&[u8]; 24] = [
 ];
 
 /// [`fold_byte`] as a table, for hot loops.
-pub const FOLD_BYTE: [u8; 256] = fold_byte_table();
+pub(crate) const FOLD_BYTE: [u8; 256] = fold_byte_table();
 
 /// Whether folded ASCII text uses the slot.
 const fn is_text_slot(slot: u8) -> bool {
@@ -107,7 +107,7 @@ const fn fold_byte_table() -> [u8; 256] {
 /// The result must not be folded again, since a slot may equal an upper-case letter.
 #[inline]
 #[must_use]
-pub const fn fold_byte(byte: u8) -> u8 {
+pub(crate) const fn fold_byte(byte: u8) -> u8 {
     FOLD_BYTE[byte as usize]
 }
 
@@ -120,7 +120,7 @@ impl Gram {
     /// The gram of three slots, each made by [`fold_byte`].
     #[inline]
     #[must_use]
-    pub const fn from_slots(a: u8, b: u8, c: u8) -> Self {
+    pub(crate) const fn from_slots(a: u8, b: u8, c: u8) -> Self {
         let mask = (1 << BYTE_BITS) - 1;
         Self(
             ((a as u32 & mask) << (2 * BYTE_BITS))
@@ -132,7 +132,7 @@ impl Gram {
     /// The gram with this number; `None` if it is [`GRAM_COUNT`] or more.
     #[inline]
     #[must_use]
-    pub const fn from_number(number: u32) -> Option<Self> {
+    pub(crate) const fn from_number(number: u32) -> Option<Self> {
         if number < GRAM_COUNT { Some(Self(number)) } else { None }
     }
 
@@ -236,7 +236,7 @@ fn fold_str(text: &str, out: &mut Vec<u8>) {
 
 /// The representative of all characters that are equal to `c` without regard to case.
 #[must_use]
-pub fn fold_char(c: char) -> char {
+pub(crate) fn fold_char(c: char) -> char {
     if c.is_ascii() {
         return c.to_ascii_lowercase();
     }

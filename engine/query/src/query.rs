@@ -18,7 +18,7 @@ use super::options::{LanguageNames, ParseOptions};
 use super::parse::{Source, Tree};
 use super::syntax::lex::{self, Name};
 use super::syntax::qualifiers::Qualifier;
-use super::syntax::question::{plain_words, question_text};
+use super::syntax::question::plain_words;
 use super::syntax::tokens::{Token, tokens};
 use super::tree::{Filter, Mode, QueryOptions};
 
@@ -244,7 +244,7 @@ impl Query {
     }
 
     /// Returns whether a condition of this query is a `repo:has…`, whose value is no name.
-    pub fn is_predicate(&self, condition: &Condition) -> bool {
+    pub(crate) fn is_predicate(&self, condition: &Condition) -> bool {
         let mut predicates = terms(self.parsed_tokens()).filter_map(Predicate::read);
         predicates.any(|predicate| predicate.position == condition.position)
     }
@@ -267,11 +267,6 @@ impl Query {
     /// Returns the words without their punctuation, unless the query uses syntax that only an exact search has.
     pub fn plain_words(&self) -> Vec<&str> {
         plain_words(self.text(), &self.parse_options())
-    }
-
-    /// Returns the words of a query with `patterntype:question`, without its qualifiers.
-    pub fn question_text(&self) -> Option<String> {
-        question_text(self.text())
     }
 
     /// Splits a `type:any` query into one query for each kind of document that supports its qualifiers.

@@ -33,12 +33,12 @@ struct Queue {
 }
 
 impl State {
-    pub fn new(limit: usize, assured: usize, free_places: usize) -> Self {
+    pub(crate) fn new(limit: usize, assured: usize, free_places: usize) -> Self {
         let (held, queues) = Default::default();
         Self { limit, running: 0, held, levels: vec![0; assured], queues, free_places, clock: 0 }
     }
 
-    pub fn running(&self) -> usize {
+    pub(crate) fn running(&self) -> usize {
         self.running
     }
 
@@ -48,7 +48,7 @@ impl State {
 
     /// Gives the caller a slot if it may have one. Against its `n`th slot, if that is assured, only the first `n` slots of
     /// each caller count.
-    pub fn take(&mut self, caller: u64) -> bool {
+    pub(crate) fn take(&mut self, caller: u64) -> bool {
         let held = self.held_by(caller);
         let counted = self.levels.get(..=held).map_or(self.running, |levels| levels.iter().sum());
         if counted >= self.limit {
@@ -63,7 +63,7 @@ impl State {
     }
 
     /// Frees a slot of the caller. Returns the waiting requests that have now got one, with their callers.
-    pub fn release(&mut self, caller: u64) -> Vec<(u64, Waiter)> {
+    pub(crate) fn release(&mut self, caller: u64) -> Vec<(u64, Waiter)> {
         let held = self.held_by(caller) - 1;
         self.running -= 1;
         match held {
@@ -92,7 +92,7 @@ impl State {
     }
 
     /// Returns the number of the ticket, or `None` if there is no place for it.
-    pub fn enqueue(&mut self, caller: u64, waiter: Waiter) -> Option<u64> {
+    pub(crate) fn enqueue(&mut self, caller: u64, waiter: Waiter) -> Option<u64> {
         if self.free_places == 0 {
             let own = self.queues.get(&caller).map_or(0, |queue| queue.tickets.len());
             let longest = self.queues.iter().max_by_key(|(_, queue)| queue.tickets.len());
@@ -107,7 +107,7 @@ impl State {
         Some(self.clock)
     }
 
-    pub fn dequeue(&mut self, caller: u64, ticket: u64) -> Option<Waiter> {
+    pub(crate) fn dequeue(&mut self, caller: u64, ticket: u64) -> Option<Waiter> {
         let queue = self.queues.get_mut(&caller)?;
         let waiter = queue.tickets.remove(&ticket)?;
         if queue.tickets.is_empty() {
@@ -118,7 +118,7 @@ impl State {
     }
 
     #[cfg(test)]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         let slots = self.running + self.levels.iter().sum::<usize>();
         slots == 0 && self.held.is_empty() && self.queues.is_empty()
     }

@@ -18,7 +18,7 @@ pub const FRAME_MOVED: &str = "frame-moved";
 pub const FRAMES_LEFT_OUT: &str = "frames-left-out";
 
 /// Maximum number of frames that are read of one text.
-pub const MAX_FRAMES: usize = 1_000;
+pub(crate) const MAX_FRAMES: usize = 1_000;
 /// Maximum length of a path, and of the text on each side of it that belongs to its frame.
 const MAX_PART_BYTES: usize = 512;
 
@@ -43,7 +43,7 @@ pub struct Frame {
 }
 
 /// Returns whether a text has a frame.
-pub fn has_frame(text: &str) -> bool {
+pub(crate) fn has_frame(text: &str) -> bool {
     Reader::new(&unescaped(text)).next().is_some()
 }
 

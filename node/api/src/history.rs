@@ -43,7 +43,7 @@ pub struct FileInCommit {
     pub folder: bool,
 }
 
-pub fn commit_time(seconds: i64) -> String {
+pub(crate) fn commit_time(seconds: i64) -> String {
     // A commit's time may be out of range.
     time_of(OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH))
 }

@@ -112,7 +112,7 @@ impl Kind {
     }
 
     /// Returns the singular and plural noun for the results.
-    pub fn nouns(self) -> (&'static str, &'static str) {
+    pub(crate) fn nouns(self) -> (&'static str, &'static str) {
         match self {
             Self::Code | Self::Files => ("file", "files"),
             Self::Packages => ("manifest or lock file", "manifests and lock files"),

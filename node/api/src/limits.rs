@@ -13,10 +13,10 @@ use serde::{Deserialize, Deserializer};
 /// Maximum number of roles, groups, scopes, topics or nodes in one list.
 pub const MAX_NAMES: usize = 5_000;
 /// Maximum number of globs in one list. Each is compiled, which takes about 9 KB.
-pub const MAX_GLOBS: usize = 2_000;
+pub(crate) const MAX_GLOBS: usize = 2_000;
 /// Maximum size of all globs in one list, and number of their `*` and `?`. A compiled glob grows with both.
-pub const MAX_GLOB_BYTES: usize = 128 << 10;
-pub const MAX_WILDCARDS: usize = 4_000;
+pub(crate) const MAX_GLOB_BYTES: usize = 128 << 10;
+pub(crate) const MAX_WILDCARDS: usize = 4_000;
 /// Maximum number of repository ids in one list.
 pub const MAX_IDS: usize = 500_000;
 

@@ -26,7 +26,7 @@ fn given<T: FromIterator<String>>(names: &[String]) -> Option<T> {
     (!names.is_empty()).then(|| names.iter().cloned().collect())
 }
 
-pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         TokenCommand::Create {
@@ -112,7 +112,7 @@ fn print_tokens(tokens: &[Token]) -> io::Result<()> {
     print_headed_table(heading, rows.collect())
 }
 
-pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         PolicyCommand::Show { number } => {
@@ -248,7 +248,7 @@ fn verified_text(verified: &AuditVerified) -> String {
     format!("{records}; the last one's hash is {hash}")
 }
 
-pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         AuditCommand::Verify => {

@@ -23,7 +23,7 @@ use super::search::reading::note_watched;
 use super::terminal::print_headed_table;
 use super::{CommandError, Exit};
 
-pub async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
     let (client, json) = (&Client::new(&args.server.server)?, args.json);
     match &args.command {
         AlertCommand::Add(new) => print_answer(json, &add(client, new).await?, print_created),

@@ -88,10 +88,6 @@ impl Client {
         Ok(Self { token: Arc::new(Mutex::new(token)), stored_for, ..client })
     }
 
-    pub fn with_token(server: &str, token: &str) -> Result<Self, ClientError> {
-        Self::anonymous(server, None).inspect(|client| client.set_token(token))
-    }
-
     /// Creates a client for a session of the local server. A request starts that server again, once, if it dies before its
     /// answer is complete. A file of its cache that is truncated while it is mapped has this effect, and the next server
     /// sets the file aside.
@@ -227,7 +223,7 @@ impl Client {
 
     /// Returns the body of a successful response, and its media type. A body larger than `IN_MEMORY` is written to a
     /// temporary file.
-    pub async fn file(
+    pub(crate) async fn file(
         &self,
         request: RequestBuilder,
     ) -> Result<(SpooledTempFile, Option<HeaderValue>), ClientError> {
@@ -456,7 +452,9 @@ mod tests {
                 .unwrap();
             }
         });
-        Client::with_token(&url, "token").unwrap()
+        let client = Client::anonymous(&url, None).unwrap();
+        client.set_token("token");
+        client
     }
 
     #[tokio::test]

@@ -8,7 +8,7 @@ use aeterna_files::write_durably;
 use aeterna_node_system::folders;
 use serde::{Deserialize, Serialize};
 
-pub const SERVER_VARIABLE: &str = "AETERNA_SERVER";
+pub(crate) const SERVER_VARIABLE: &str = "AETERNA_SERVER";
 const FILE: &str = "client.toml";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub fn server_of_environment() -> Option<String> {
 }
 
 /// Saves the server in the file, unless commands already use it. Returns the file's path if it was changed.
-pub fn remember(server: &str) -> Result<Option<PathBuf>, ClientConfigError> {
+pub(crate) fn remember(server: &str) -> Result<Option<PathBuf>, ClientConfigError> {
     // The environment takes precedence over the file.
     if server_of_environment().is_some() || self::server()? == server {
         return Ok(None);

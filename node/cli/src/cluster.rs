@@ -70,7 +70,7 @@ fn exit_of(health: Health) -> Exit {
 }
 
 /// Replaces the previous output on a terminal, and appends to it elsewhere.
-pub fn redraw(before: &str, now: &str) -> io::Result<()> {
+pub(crate) fn redraw(before: &str, now: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     if out.is_terminal() {
         let size = rustix::termios::tcgetwinsize(&out).ok();
@@ -167,10 +167,10 @@ fn table(status: &ClusterStatus) -> String {
     text
 }
 
-pub const NODE_HEADING: [&str; 8] =
+pub(crate) const NODE_HEADING: [&str; 8] =
     ["NODE", "STATE", "ROLE", "OWNS", "SERVES", "HEARTBEAT", "DISK FREE", "HTTP"];
 
-pub fn node_rows(nodes: &[Node]) -> Vec<[String; 8]> {
+pub(crate) fn node_rows(nodes: &[Node]) -> Vec<[String; 8]> {
     let row = |node: &Node| {
         [
             printable(node.name.as_bytes()),
@@ -186,10 +186,10 @@ pub fn node_rows(nodes: &[Node]) -> Vec<[String; 8]> {
     nodes.iter().map(row).collect()
 }
 
-pub const SHARD_HEADING: [&str; 9] =
+pub(crate) const SHARD_HEADING: [&str; 9] =
     ["SHARD", "STATE", "EPOCH", "OWNER", "COPIES", "MOVES TO", "PIN", "SIZE", "WAITS FOR"];
 
-pub fn shard_rows(shards: &[Shard]) -> Vec<[String; 9]> {
+pub(crate) fn shard_rows(shards: &[Shard]) -> Vec<[String; 9]> {
     let row = |shard: &Shard| {
         let name = |name: &Option<String>| printable(name.as_deref().unwrap_or("-").as_bytes());
         [

@@ -17,7 +17,7 @@ use super::{CommandError, Exit};
 /// Polling interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let connection = match &args.command {
         None => {

@@ -63,7 +63,7 @@ pub struct TrendArgs {
     server: ServerArgs,
 }
 
-pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let typed = typed_query(args.query.as_str());
     let client = match args.local {
         true => {
@@ -133,7 +133,7 @@ impl ProgressLine {
     }
 }
 
-pub async fn by_value(
+pub(crate) async fn by_value(
     client: &Client,
     args: &SearchArgs,
     query: &Query,

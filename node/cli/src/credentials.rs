@@ -11,7 +11,7 @@ use aeterna_files::write_durably;
 use aeterna_node_api::access::Credential;
 use aeterna_node_system::folders;
 
-pub const TOKEN_VARIABLE: &str = "AETERNA_TOKEN";
+pub(crate) const TOKEN_VARIABLE: &str = "AETERNA_TOKEN";
 const FILE: &str = "credentials.json";
 const LOCK: &str = "credentials.lock";
 /// How long a command waits while another one renews a sign-in.
@@ -93,7 +93,7 @@ impl CredentialsLock {
     }
 
     /// Removes a server's credential, and returns whether there was one.
-    pub fn forget(&self, server: &str) -> Result<bool, CredentialsError> {
+    pub(crate) fn forget(&self, server: &str) -> Result<bool, CredentialsError> {
         let mut all = read()?;
         let is_known = all.remove(&key(server)).is_some();
         if is_known {

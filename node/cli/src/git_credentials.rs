@@ -21,7 +21,7 @@ use super::{CommandError, Exit};
 /// Maximum size of a secret, or of a file such as `known_hosts`.
 const MAX_BYTES: u64 = 64 << 10;
 
-pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         CredentialCommand::Add(add) => {

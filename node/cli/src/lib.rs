@@ -101,7 +101,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    pub fn found(found: bool) -> Self {
+    pub(crate) fn found(found: bool) -> Self {
         if found { Self::Success } else { Self::Nothing }
     }
 }

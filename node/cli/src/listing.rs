@@ -10,7 +10,7 @@ use super::grep_args::GrepArgs;
 use super::search_args::SearchArgs;
 use super::terminal::use_colors;
 
-pub fn listing_for(
+pub(crate) fn listing_for(
     args: &SearchArgs,
     words: Option<String>,
     limit: Option<u64>,

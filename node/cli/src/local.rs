@@ -37,7 +37,7 @@ pub struct OpenArgs {
 }
 
 /// Starts the server if necessary, and waits until a folder is indexed. Progress is shown if `is_shown`.
-pub async fn session(
+pub(crate) async fn session(
     folder: &Path,
     needs: Needs,
     (for_browser, is_shown): (bool, bool),
@@ -45,7 +45,7 @@ pub async fn session(
     call(Call::OpenProject { directory: directory(folder)?, needs, for_browser }, is_shown).await
 }
 
-pub fn directory(folder: &Path) -> Result<Directory, CommandError> {
+pub(crate) fn directory(folder: &Path) -> Result<Directory, CommandError> {
     let directory = folder.canonicalize().and_then(|path| {
         let file = path.metadata()?;
         match file.is_dir() {
@@ -59,7 +59,7 @@ pub fn directory(folder: &Path) -> Result<Directory, CommandError> {
 }
 
 /// Starts the server if necessary, and waits for its answer. Progress is shown if `is_shown`.
-pub async fn call<T: DeserializeOwned + Send + 'static>(
+pub(crate) async fn call<T: DeserializeOwned + Send + 'static>(
     call: Call,
     is_shown: bool,
 ) -> Result<T, CommandError> {
@@ -105,7 +105,7 @@ fn has_network() -> bool {
     listener.is_ok_and(|open| open.local_addr().is_ok_and(|own| is_reachable(own.port())))
 }
 
-pub async fn open(args: &OpenArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn open(args: &OpenArgs) -> Result<Exit, CommandError> {
     let page = page(&args.folder).await?;
     println!("{page}");
     if !args.no_browser

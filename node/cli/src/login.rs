@@ -11,7 +11,7 @@ use super::terminal::printable;
 use super::{CommandError, Exit, client_config, credentials};
 
 /// Signs in through the server's identity provider, and makes that server the default for later commands.
-pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     let server = &args.server.server;
     let client = Client::new(server)?;
     let started: LoginStarted = client.json(client.api(Method::POST, &["login"])).await?;
@@ -58,7 +58,7 @@ pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-pub async fn logout(args: &LoginArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn logout(args: &LoginArgs) -> Result<Exit, CommandError> {
     let credentials = credentials::lock().await.map_err(ClientError::from)?;
     match credentials.forget(&args.server.server).map_err(ClientError::from)? {
         true => eprintln!("signed out of {}", args.server.server),

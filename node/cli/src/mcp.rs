@@ -24,7 +24,7 @@ use crate::server_args::ServerArgs;
 const INDEXING_WAIT: Duration = Duration::from_secs(40);
 
 /// Serves tools until the agent closes the input.
-pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
     if !args.local {
         return serve(Tools::new(Client::new(&args.server.server)?)).await;
     }

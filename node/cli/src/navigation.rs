@@ -17,7 +17,7 @@ use super::output::{note, print_json, print_line};
 use super::search::skipped_line;
 use super::{CommandError, Exit};
 
-pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     // As with a search, a pipe gets every result unless a limit was asked for.
     let files =

@@ -27,7 +27,7 @@ const MAX_PAGES: usize = 100;
 /// Returns the definitions in at most `files` files, the best first, and the revision unless it is the default branch.
 /// Returns `None` if the arguments have a position. Other lookups start from one definition, so they get only the
 /// preferred ones.
-pub async fn definitions(
+pub(crate) async fn definitions(
     client: &Client,
     args: &PositionArgs,
     lookup: Lookup,
@@ -171,7 +171,7 @@ fn places(result: &SearchResult) -> Vec<Place> {
 }
 
 /// Returns the position of the only definition. If there are several, the error lists them.
-pub fn only_position(found: &Navigation) -> Result<PositionParameters, CommandError> {
+pub(crate) fn only_position(found: &Navigation) -> Result<PositionParameters, CommandError> {
     if let [only] = found.results.as_slice() {
         let (repo, path) = (only.repository.clone(), only.path.clone());
         let (line, column) = (only.line, Some(only.column));

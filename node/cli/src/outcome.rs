@@ -13,7 +13,7 @@ use super::search::skipped_line;
 const MAX_REPORTED: usize = 100;
 
 /// Files and revisions that are not indexed are no error, as they would fail every search.
-pub fn exit_status(has_results: bool, completeness: Completeness) -> Exit {
+pub(crate) fn exit_status(has_results: bool, completeness: Completeness) -> Exit {
     match (completeness, has_results) {
         (Completeness::Complete | Completeness::Indexed, _) | (Completeness::Uncertain, true) => {
             Exit::found(has_results)
@@ -28,14 +28,14 @@ pub fn exit_status(has_results: bool, completeness: Completeness) -> Exit {
 
 /// The gaps in the pages of one search.
 #[derive(Default)]
-pub struct Gaps {
+pub(crate) struct Gaps {
     pub completeness: Completeness,
     reported: HashSet<String>,
 }
 
 impl Gaps {
     /// Adds a page. If it is truncated or worse than the pages before, returns the gaps that they did not have.
-    pub fn add(&mut self, page: &SpooledAnswer) -> Vec<Skipped> {
+    pub(crate) fn add(&mut self, page: &SpooledAnswer) -> Vec<Skipped> {
         let matters = page.rest.completeness > self.completeness
             || page.rest.completeness == Completeness::Truncated;
         self.completeness = self.completeness.max(page.rest.completeness);

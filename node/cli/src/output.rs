@@ -8,17 +8,17 @@ use crate::terminal::{aligned, printable};
 use crate::{CommandError, Exit};
 
 /// Prints a value as JSON, in the format of the API.
-pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
+pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
     let text = serde_json::to_string_pretty(value)
         .map_err(|error| CommandError::Other(format!("cannot write JSON: {error}")))?;
     Ok(writeln!(io::stdout(), "{text}")?)
 }
 
-pub fn json_line(value: &impl Serialize) -> Result<String, CommandError> {
+pub(crate) fn json_line(value: &impl Serialize) -> Result<String, CommandError> {
     Ok(serde_json::to_string(value).map_err(CommandError::other)? + "\n")
 }
 
-pub fn print_answer<T: Serialize>(
+pub(crate) fn print_answer<T: Serialize>(
     json: bool,
     answer: T,
     for_people: impl FnOnce(T) -> io::Result<()>,
@@ -31,7 +31,7 @@ pub fn print_answer<T: Serialize>(
 }
 
 /// Confirms a change that the server answers without JSON.
-pub fn print_done(json: bool, text: &str) -> Result<Exit, CommandError> {
+pub(crate) fn print_done(json: bool, text: &str) -> Result<Exit, CommandError> {
     if !json {
         print_line(text)?;
     }
@@ -39,17 +39,17 @@ pub fn print_done(json: bool, text: &str) -> Result<Exit, CommandError> {
 }
 
 /// Escapes the text, which may be untrusted.
-pub fn print_line(text: &str) -> io::Result<()> {
+pub(crate) fn print_line(text: &str) -> io::Result<()> {
     writeln!(io::stdout(), "{}", printable(text.as_bytes()))
 }
 
 /// Like [`print_line`], for a note on standard error.
-pub fn note(text: &str) {
+pub(crate) fn note(text: &str) {
     eprintln!("note: {}", printable(text.as_bytes()));
 }
 
 /// Prints the facts that have a value, in two columns.
-pub fn print_facts<'a, V: Into<String>>(
+pub(crate) fn print_facts<'a, V: Into<String>>(
     facts: impl Iterator<Item = (&'a str, Option<V>)>,
 ) -> io::Result<()> {
     let rows = facts.filter_map(|(name, value)| Some([name.to_owned(), value?.into()]));

@@ -5,7 +5,7 @@ use aeterna_node_api::access::PolicyPreview;
 use super::terminal::columns;
 
 /// Formats the changed permissions and the changed decisions as two tables. An empty table is replaced by a sentence.
-pub fn preview_text(preview: &PolicyPreview) -> String {
+pub(crate) fn preview_text(preview: &PolicyPreview) -> String {
     let PolicyPreview { permissions, decisions, compared, skipped } = preview;
     let mut text = match permissions.is_empty() {
         true => {

@@ -90,7 +90,7 @@ impl ProgressDisplay {
     }
 
     /// Prints a line above the bar.
-    pub fn note(&self, text: &str) {
+    pub(crate) fn note(&self, text: &str) {
         above_bars(|| eprintln!("note: {}", printable(text.as_bytes())));
     }
 

@@ -8,25 +8,25 @@ use aeterna_query::tree::{Count, ResultType, Select};
 use aeterna_query::{About, AnyLanguage, Qualifier, Query};
 
 /// Accepts every language, since the server may know more of them.
-pub fn typed_query(text: impl Into<String>) -> Query {
+pub(crate) fn typed_query(text: impl Into<String>) -> Query {
     Query::new(text, &AnyLanguage)
 }
 
 /// Combines a saved query with more terms; results must match both.
-pub fn narrowed(saved: Query, more: &Query) -> Query {
+pub(crate) fn narrowed(saved: Query, more: &Query) -> Query {
     if more.text().is_empty() {
         return saved;
     }
     saved.restricted_to(more.restricted_to("").text().trim())
 }
 
-pub fn count(query: &Query) -> Option<Count> {
+pub(crate) fn count(query: &Query) -> Option<Count> {
     query.options()?.count
 }
 
 /// Limits the search to the smaller of `--limit` and the query's `count:`. Returns the limit and a query with that
 /// count, because the server prefers `count:` to the page size.
-pub fn limited(query: Query, limit: Option<u64>) -> (Query, Option<u64>) {
+pub(crate) fn limited(query: Query, limit: Option<u64>) -> (Query, Option<u64>) {
     match (count(&query), limit) {
         (Some(Count::Limit(count)), Some(limit)) if count as u64 <= limit => {
             (query, Some(count as u64))
@@ -37,13 +37,13 @@ pub fn limited(query: Query, limit: Option<u64>) -> (Query, Option<u64>) {
 }
 
 /// Returns whether the query asks for all results, so that every page must be fetched.
-pub fn wants_all(query: &Query, limit: Option<u64>) -> bool {
+pub(crate) fn wants_all(query: &Query, limit: Option<u64>) -> bool {
     limit.is_none() && count(query) == Some(Count::All)
 }
 
 /// Returns what must be indexed for complete results of a query, and of the corrections that the server may run in
 /// its place.
-pub fn index_needs(query: &Query) -> Needs {
+pub(crate) fn index_needs(query: &Query) -> Needs {
     let mut all = Vec::from_iter(query.interpretations().queries.into_iter().map(typed_query));
     all.push(query.clone());
     Needs { symbols: all.iter().any(needs_symbols), history: all.iter().any(needs_history) }

@@ -16,7 +16,7 @@ use super::{CommandError, Exit};
 /// Polling interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let request = match &args.command {
         RequestCommand::Create { url, reason, name, branches } => {

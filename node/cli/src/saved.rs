@@ -21,7 +21,7 @@ use super::{CommandError, Exit};
 const SETS: &str = "sets";
 const SEARCHES: &str = "saved-searches";
 
-pub async fn sets(args: &SetsArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn sets(args: &SetsArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         SetsCommand::Save { name, repositories, topic, query, details } => {
@@ -53,7 +53,7 @@ pub async fn sets(args: &SetsArgs) -> Result<Exit, CommandError> {
     }
 }
 
-pub async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         SavedCommand::Save { name, query, details } => {
@@ -78,7 +78,7 @@ pub async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
     }
 }
 
-pub async fn find_search(client: &Client, name: &str) -> Result<SavedSearch, ClientError> {
+pub(crate) async fn find_search(client: &Client, name: &str) -> Result<SavedSearch, ClientError> {
     client.get(&[SEARCHES, name], &[]).await
 }
 

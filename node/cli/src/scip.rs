@@ -23,7 +23,7 @@ const COMPRESSION_LEVEL: i32 = 6;
 const ATTEMPTS: u32 = 30;
 const PAUSE: Duration = Duration::from_secs(2);
 
-pub async fn run(args: &ScipArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &ScipArgs) -> Result<Exit, CommandError> {
     match &args.command {
         ScipCommand::Upload { file, commit, root, of, json } => {
             let uploaded = upload(of, compressed(file)?, commit, root.as_deref()).await?;

@@ -3,7 +3,7 @@
 mod other_kinds;
 mod pipe;
 mod quotes;
-pub mod reading;
+pub(crate) mod reading;
 mod related;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -46,7 +46,7 @@ use super::similar::no_results;
 use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, local};
 
-pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     let mut query = typed_query(args.query.join(" "));
     if let Some(name) = &args.saved {
         let (client, _) = connect(args, None).await?;
@@ -506,7 +506,7 @@ fn is_of_failed_shards(skipped: &Skipped) -> bool {
         && !skipped.subjects().is_empty()
 }
 
-pub fn skipped_line(skipped: &Skipped) -> String {
+pub(crate) fn skipped_line(skipped: &Skipped) -> String {
     let line = if is_of_failed_shards(skipped) {
         // Only the JSON output has the full reason.
         let reason = skipped.message.split(": ").next().unwrap_or_default();

@@ -14,7 +14,7 @@ use super::output::json_line;
 use super::terminal::{headed_table, printable};
 use super::{CommandError, Exit};
 
-pub async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         ShardCommand::List => {
@@ -43,7 +43,7 @@ pub async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
     }
 }
 
-pub async fn node(args: &NodeArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn node(args: &NodeArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         NodeCommand::List => {}

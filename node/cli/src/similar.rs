@@ -28,7 +28,11 @@ pub(crate) async fn no_results(client: &Client, completeness: Completeness) -> &
 }
 
 /// Adds a suggestion to a not-found error. The server lists only repositories that the caller may find.
-pub async fn with_similar(client: &Client, typed: &str, error: CommandError) -> CommandError {
+pub(crate) async fn with_similar(
+    client: &Client,
+    typed: &str,
+    error: CommandError,
+) -> CommandError {
     match &error {
         CommandError::Client(ClientError::Problem(problem)) if problem.code == NOT_FOUND => {}
         _ => return error,

@@ -2,11 +2,12 @@
 
 use std::io::{self, IsTerminal, Write};
 
-pub use aeterna_node_cli_print::text::{one_line, paint, printable};
+pub(crate) use aeterna_node_cli_print::text::paint;
+pub use aeterna_node_cli_print::text::printable;
 
 use crate::search_args::ColorChoice;
 
-pub fn use_colors(choice: ColorChoice) -> bool {
+pub(crate) fn use_colors(choice: ColorChoice) -> bool {
     match choice {
         ColorChoice::Always => true,
         ColorChoice::Never => false,
@@ -30,7 +31,7 @@ pub fn print_headed_table<const N: usize>(
 }
 
 /// Like [`table`], but always with the heading, because scripts skip the first line of these lists.
-pub fn headed_table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> String {
+pub(crate) fn headed_table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> String {
     if io::stdout().is_terminal() {
         return columns(heading, rows);
     }
@@ -62,7 +63,7 @@ pub fn columns<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> St
 }
 
 /// Escapes the cells, and pads all columns but the last to equal widths.
-pub fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
+pub(crate) fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
     let rows = Vec::from_iter(
         rows.iter().map(|row| row.each_ref().map(|cell| printable(cell.as_bytes()))),
     );

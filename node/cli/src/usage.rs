@@ -9,7 +9,7 @@ use super::terminal::print_table;
 use super::usage_args::{UsageArgs, UsageBy};
 use super::{CommandError, Exit};
 
-pub async fn run(args: &UsageArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(args: &UsageArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let query = (("days", args.days), ("repository", &args.repository));
     let usage: Usage = client.json(client.api(Method::GET, &["usage"]).query(&query)).await?;

@@ -45,7 +45,7 @@ pub struct NamedArgs {
 }
 
 impl NamedArgs {
-    pub fn typed(&self) -> &str {
+    pub(crate) fn typed(&self) -> &str {
         self.repository.as_deref().or(self.id.as_deref()).unwrap_or_default()
     }
 }

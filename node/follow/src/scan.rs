@@ -43,7 +43,7 @@ pub(super) const RETRIES: Backoff =
 const MAX_CONFIRMED: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
-pub enum ScanError {
+pub(crate) enum ScanError {
     #[error(transparent)]
     Forge(#[from] ForgeError),
     #[error(transparent)]

@@ -13,13 +13,13 @@ const MAX_DESCRIPTION: usize = 1_000;
 
 /// Returns the topics in lower case, sorted and without duplicates, as GitLab distinguishes `CLI`
 /// from `cli`.
-pub fn topics(listed: &ListedRepository) -> Vec<String> {
+pub(crate) fn topics(listed: &ListedRepository) -> Vec<String> {
     let topics = listed.topics.iter().map(|topic| one_line(&topic.to_lowercase(), MAX_TOPIC));
     let topics: BTreeSet<String> = topics.filter(|topic| !topic.is_empty()).collect();
     topics.into_iter().take(MAX_TOPICS).collect()
 }
 
-pub fn description(listed: &ListedRepository) -> String {
+pub(crate) fn description(listed: &ListedRepository) -> String {
     one_line(&listed.description, MAX_DESCRIPTION)
 }
 

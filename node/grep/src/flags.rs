@@ -16,14 +16,14 @@ use crate::options::{
 
 type Parsed<T = ()> = Result<T, String>;
 
-pub enum Action {
+pub(crate) enum Action {
     /// The argument is `false` for the flag's negation.
     Switch(fn(&mut Options, bool)),
     /// The name of the value in the help, and its parser.
     Value(&'static str, fn(&mut Options, OsString) -> Parsed),
 }
 
-pub struct Flag {
+pub(crate) struct Flag {
     /// The names as they are typed, separated by spaces. Negations start with `!`.
     pub names: &'static str,
     /// Empty for a flag that the help leaves out.
@@ -44,10 +44,10 @@ const fn value(
 }
 
 /// The flags that ripgrep does not have.
-pub const OWN_FLAGS: [&str; 2] = ["--no-index", "--index"];
+pub(crate) const OWN_FLAGS: [&str; 2] = ["--no-index", "--index"];
 
 /// The flags by heading.
-pub const FLAGS: [(&str, &[Flag]); 5] = [
+pub(crate) const FLAGS: [(&str, &[Flag]); 5] = [
     ("Matching", MATCHING),
     ("Reading", READING),
     ("Choosing files", FILES),
@@ -230,7 +230,7 @@ const OTHER: &[Flag] = &[
     switch("--pcre2-version", "Print the version of PCRE2", |o, _| o.about = Some(About::Pcre2Version)),
 ];
 
-pub fn text(value: OsString) -> Parsed<String> {
+pub(crate) fn text(value: OsString) -> Parsed<String> {
     value
         .into_string()
         .map_err(|_| r"it is not UTF-8; in a pattern, write other bytes as (?-u:\xFF)".to_owned())

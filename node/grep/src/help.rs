@@ -43,7 +43,7 @@ pub fn command() -> Command {
         .after_help(AFTER)
 }
 
-pub fn print(about: About) -> io::Result<()> {
+pub(crate) fn print(about: About) -> io::Result<()> {
     let version = format!("ripgrep {RIPGREP_VERSION} ({OWN_MARK} {})", env!("CARGO_PKG_VERSION"));
     let text = match about {
         About::Help => return command().bin_name("aeterna grep").print_help(),
@@ -54,7 +54,7 @@ pub fn print(about: About) -> io::Result<()> {
     writeln!(io::stdout(), "{text}")
 }
 
-pub fn generate(kind: Generated) -> io::Result<()> {
+pub(crate) fn generate(kind: Generated) -> io::Result<()> {
     let (mut command, mut text) = (command().name("rg"), Vec::new());
     match kind {
         Generated::ManPage => clap_mangen::Man::new(command).render(&mut text)?,

@@ -27,7 +27,7 @@ const COMPRESSED: [&str; 12] =
 
 /// The outcome of asking the server.
 #[derive(Default)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// `None` if the walk must visit all files.
     pub visits: Option<Arc<Visits>>,
     /// Files that the walk does not visit, but which are to be searched or printed.
@@ -41,7 +41,7 @@ pub struct Answer {
 impl Walk<'_> {
     /// Asks for the files that may match one of the alternatives. If that may be any file, the server's list of files
     /// still saves the walk.
-    pub fn ask_for_matches(&self, alternatives: Option<Vec<String>>) -> Answer {
+    pub(crate) fn ask_for_matches(&self, alternatives: Option<Vec<String>>) -> Answer {
         if let Some(flag) = needs_all_files(self.options) {
             return self.unused(&format!("{flag} needs all files"));
         }
@@ -68,7 +68,7 @@ impl Walk<'_> {
     }
 
     /// Asks for the files that `--files` prints.
-    pub fn ask_for_names(&self) -> Answer {
+    pub(crate) fn ask_for_names(&self) -> Answer {
         match self.options.no_index {
             true => self.unused("--no-index turns it off"),
             false if self.can_list() => self.list("index"),

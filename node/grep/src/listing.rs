@@ -14,7 +14,7 @@ use crate::visits::Visits;
 use crate::walk::{Target, Walk, without_dot};
 
 /// The files of a directory that the flags select, except those that the walk visits.
-pub struct Files<'a> {
+pub(crate) struct Files<'a> {
     walk: &'a Walk<'a>,
     /// `None` if the walk does not visit the directory.
     visits: Option<&'a Visits>,
@@ -24,7 +24,7 @@ pub struct Files<'a> {
 }
 
 /// Returns the listed directories that the globs let through. `root` is the only argument.
-pub fn directories<'a>(
+pub(crate) fn directories<'a>(
     walk: &'a Walk<'a>,
     root: &'a Path,
     listed: &'a [Listed],
@@ -51,7 +51,7 @@ pub fn directories<'a>(
 }
 
 impl<'a> Files<'a> {
-    pub fn into_targets(self) -> impl Iterator<Item = Target> + Send + 'a {
+    pub(crate) fn into_targets(self) -> impl Iterator<Item = Target> + Send + 'a {
         split(self.names).filter_map(move |name| {
             let path = PathBuf::from(OsString::from_vec([&self.prefix[..], name].concat()));
             self.selects(&path).then(|| self.walk.listed_target(path))
@@ -59,7 +59,10 @@ impl<'a> Files<'a> {
     }
 
     /// Passes on the paths as they are printed. Allocating them as targets would take most of the time of `--files`.
-    pub fn for_each_path(&self, mut take: impl FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
+    pub(crate) fn for_each_path(
+        &self,
+        mut take: impl FnMut(&Path) -> io::Result<()>,
+    ) -> io::Result<()> {
         let mut bytes = self.prefix.clone();
         for name in split(self.names) {
             bytes.truncate(self.prefix.len());

@@ -13,7 +13,7 @@ const SHORT_ESCAPES: &str = "ABDGHKRSVWXZabdefhnrstvwz";
 
 /// Returns an expression in the default syntax that matches every file in which `pattern` matches. PCRE2 must have
 /// accepted the pattern.
-pub fn required(pattern: &str, ignores_case: bool) -> Option<String> {
+pub(crate) fn required(pattern: &str, ignores_case: bool) -> Option<String> {
     let mut reader = Reader { rest: pattern, ignores_case };
     let Required { sources, shortest } = reader.alternatives(0)?;
     (reader.rest.is_empty() && shortest >= MIN_BYTES).then(|| sources.join("|"))

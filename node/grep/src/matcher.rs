@@ -11,13 +11,13 @@ const USES_JIT: bool = cfg!(target_pointer_width = "64");
 const MAX_JIT_STACK_BYTES: usize = 10 << 20;
 
 #[derive(Clone)]
-pub enum Compiled {
+pub(crate) enum Compiled {
     Default(grep_regex::RegexMatcher),
     Pcre2(grep_pcre2::RegexMatcher),
 }
 
 impl Compiled {
-    pub fn new(options: &Options, patterns: &[String]) -> Result<Self, String> {
+    pub(crate) fn new(options: &Options, patterns: &[String]) -> Result<Self, String> {
         let default = || default(options, patterns).map(Self::Default);
         let pcre2 = || pcre2(options, patterns).map(Self::Pcre2);
         match options.engine {
@@ -32,7 +32,11 @@ impl Compiled {
     }
 
     /// Returns expressions in the default syntax that together match every file with a match, if any are known.
-    pub fn alternatives(&self, options: &Options, patterns: &[String]) -> Option<Vec<String>> {
+    pub(crate) fn alternatives(
+        &self,
+        options: &Options,
+        patterns: &[String],
+    ) -> Option<Vec<String>> {
         let group = |pattern: &String| match options.fixed_strings {
             true => format!("(?:{})", regex_syntax::escape(pattern)),
             false => format!("(?:{pattern})"),
@@ -53,7 +57,7 @@ impl Compiled {
 }
 
 /// Returns the line by which editors find out that they can use look-around.
-pub fn pcre2_version() -> String {
+pub(crate) fn pcre2_version() -> String {
     let (major, minor) = grep_pcre2::version();
     let jit = if USES_JIT && grep_pcre2::is_jit_available() { "available" } else { "unavailable" };
     format!("PCRE2 {major}.{minor} is available (JIT is {jit})")

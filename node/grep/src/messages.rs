@@ -24,7 +24,7 @@ impl Log for LibraryLog {
     fn flush(&self) {}
 }
 
-pub struct Messages {
+pub(crate) struct Messages {
     shows_errors: bool,
     shows_invalid_rules: bool,
     shows_debug: bool,
@@ -32,7 +32,7 @@ pub struct Messages {
 }
 
 impl Messages {
-    pub fn new(options: &Options) -> Self {
+    pub(crate) fn new(options: &Options) -> Self {
         // A program that calls this crate keeps its own logger.
         if let Some(level) = options.log_level.filter(|_| log::set_logger(&LibraryLog).is_ok()) {
             log::set_max_level(level.to_level_filter());
@@ -46,20 +46,20 @@ impl Messages {
     }
 
     /// Reports an error, which makes the exit status 2.
-    pub fn error(&self, error: impl Display) {
+    pub(crate) fn error(&self, error: impl Display) {
         self.has_error.store(true, Ordering::Relaxed);
         print_if(self.shows_errors, error);
     }
 
-    pub fn invalid_rules(&self, error: impl Display) {
+    pub(crate) fn invalid_rules(&self, error: impl Display) {
         print_if(self.shows_invalid_rules, error);
     }
 
-    pub fn debug(&self, text: impl Display) {
+    pub(crate) fn debug(&self, text: impl Display) {
         print_if(self.shows_debug, text);
     }
 
-    pub fn has_error(&self) -> bool {
+    pub(crate) fn has_error(&self) -> bool {
         self.has_error.load(Ordering::Relaxed)
     }
 }

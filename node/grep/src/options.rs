@@ -10,7 +10,7 @@ use ignore::types::TypesBuilder;
 use termcolor::ColorChoice;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Output {
+pub(crate) enum Output {
     #[default]
     Lines,
     Json,
@@ -26,14 +26,14 @@ pub enum Output {
 
 /// A file that describes the command `rg`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Generated {
+pub(crate) enum Generated {
     ManPage,
     Completion(Shell),
 }
 
 /// Information that is printed in place of any other output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum About {
+pub(crate) enum About {
     Help,
     ShortVersion,
     Version,
@@ -41,7 +41,7 @@ pub enum About {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Engine {
+pub(crate) enum Engine {
     #[default]
     Default,
     Pcre2,
@@ -50,7 +50,7 @@ pub enum Engine {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Case {
+pub(crate) enum Case {
     #[default]
     Sensitive,
     Insensitive,
@@ -58,7 +58,7 @@ pub enum Case {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Boundary {
+pub(crate) enum Boundary {
     #[default]
     None,
     Word,
@@ -67,7 +67,7 @@ pub enum Boundary {
 
 /// The treatment of a NUL byte in a file that was found by the walk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Binary {
+pub(crate) enum Binary {
     #[default]
     Skip,
     /// Report that the file matches, without its lines.
@@ -76,7 +76,7 @@ pub enum Binary {
 }
 
 #[derive(Clone, Debug, Default)]
-pub enum Decoding {
+pub(crate) enum Decoding {
     #[default]
     ByMark,
     Never,
@@ -84,7 +84,7 @@ pub enum Decoding {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SortKey {
+pub(crate) enum SortKey {
     Path,
     Modified,
     Accessed,
@@ -92,13 +92,13 @@ pub enum SortKey {
 }
 
 #[derive(Clone, Debug)]
-pub enum PatternSource {
+pub(crate) enum PatternSource {
     Text(String),
     File(PathBuf),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Context {
+pub(crate) struct Context {
     pub before: Option<usize>,
     pub after: Option<usize>,
     /// The default of both.
@@ -107,14 +107,14 @@ pub struct Context {
 }
 
 impl Context {
-    pub fn lines(self) -> (usize, usize) {
+    pub(crate) fn lines(self) -> (usize, usize) {
         (self.before.unwrap_or(self.around), self.after.unwrap_or(self.around))
     }
 }
 
 /// The sources of rules that are turned off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WithoutRules {
+pub(crate) struct WithoutRules {
     pub dot: bool,
     pub exclude: bool,
     pub global: bool,
@@ -122,10 +122,10 @@ pub struct WithoutRules {
     pub vcs: bool,
 }
 
-pub type TypeChange = fn(&mut TypesBuilder, &str) -> Result<(), ignore::Error>;
+pub(crate) type TypeChange = fn(&mut TypesBuilder, &str) -> Result<(), ignore::Error>;
 
 #[derive(Debug, Default)]
-pub struct Options {
+pub(crate) struct Options {
     pub positional: Vec<OsString>,
     pub patterns: Vec<PatternSource>,
     pub output: Output,
@@ -208,30 +208,30 @@ pub struct Options {
 }
 
 impl Options {
-    pub fn searches(&self) -> bool {
+    pub(crate) fn searches(&self) -> bool {
         !matches!(self.output, Output::Files | Output::Types | Output::Generated(_))
     }
 
     /// Returns whether a NUL byte is text.
-    pub fn takes_nul(&self) -> bool {
+    pub(crate) fn takes_nul(&self) -> bool {
         self.binary == Binary::Text || self.null_data
     }
 
-    pub fn has_stats(&self) -> bool {
+    pub(crate) fn has_stats(&self) -> bool {
         self.searches() && (self.stats || self.output == Output::Json)
     }
 
     /// Returns the context for a flag that limits it, which cancels `--passthru`.
-    pub fn limited_context(&mut self) -> &mut Context {
+    pub(crate) fn limited_context(&mut self) -> &mut Context {
         self.context.is_whole_file = false;
         &mut self.context
     }
 
-    pub fn set_no_ignore(&mut self, on: bool) {
+    pub(crate) fn set_no_ignore(&mut self, on: bool) {
         self.without_rules = WithoutRules { dot: on, exclude: on, global: on, parent: on, vcs: on };
     }
 
-    pub fn unrestrict(&mut self) {
+    pub(crate) fn unrestrict(&mut self) {
         self.unrestricted = self.unrestricted.saturating_add(1);
         match self.unrestricted {
             1 => self.set_no_ignore(true),
@@ -240,7 +240,7 @@ impl Options {
         }
     }
 
-    pub fn set_json(&mut self, on: bool) {
+    pub(crate) fn set_json(&mut self, on: bool) {
         if on || self.output == Output::Json {
             self.output = if on { Output::Json } else { Output::Lines };
         }

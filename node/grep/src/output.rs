@@ -13,7 +13,7 @@ const MAX_DELAY: Duration = Duration::from_millis(10);
 
 /// A write to a pipe wakes its reader, which costs more than the search of a small file. So while many files match,
 /// their output is written in batches.
-pub struct SharedOutput {
+pub(crate) struct SharedOutput {
     buffers: BufferWriter,
     /// The line between the output of two files.
     separator: Option<Vec<u8>>,
@@ -28,18 +28,18 @@ struct State {
 }
 
 impl SharedOutput {
-    pub fn new(color: ColorChoice, separator: Option<Vec<u8>>, collects: bool) -> Self {
+    pub(crate) fn new(color: ColorChoice, separator: Option<Vec<u8>>, collects: bool) -> Self {
         let state =
             State { out: BufWriter::with_capacity(BATCH_BYTES, io::stdout()), flushed: None };
         Self { buffers: BufferWriter::stdout(color), separator, collects, state: Mutex::new(state) }
     }
 
-    pub fn buffer(&self) -> Buffer {
+    pub(crate) fn buffer(&self) -> Buffer {
         self.buffers.buffer()
     }
 
     /// Call this for files without output too, so that earlier output does not wait for the next match.
-    pub fn print(&self, buffer: &Buffer) -> io::Result<()> {
+    pub(crate) fn print(&self, buffer: &Buffer) -> io::Result<()> {
         let bytes = buffer.as_slice();
         let state = match bytes {
             [] => self.state.try_lock().filter(|state| !state.out.buffer().is_empty()),
@@ -59,7 +59,7 @@ impl SharedOutput {
         state.out.flush()
     }
 
-    pub fn flush(&self) -> io::Result<()> {
+    pub(crate) fn flush(&self) -> io::Result<()> {
         self.state.lock().out.flush()
     }
 }

@@ -13,7 +13,7 @@ const CONFIG_VARIABLE: &str = "RIPGREP_CONFIG_PATH";
 /// Minimum similarity, from 0 to 1, of a suggested flag.
 const MIN_SIMILARITY: f64 = 0.85;
 
-pub fn options(arguments: &[OsString]) -> Result<Options, String> {
+pub(crate) fn options(arguments: &[OsString]) -> Result<Options, String> {
     let mut options = parse(arguments.iter().cloned())?;
     let reads_config = !options.no_config && options.about.is_none();
     if let Some(file) =
@@ -42,7 +42,7 @@ pub fn options(arguments: &[OsString]) -> Result<Options, String> {
 }
 
 /// Returns the arguments for ripgrep.
-pub fn without_own_flags(arguments: &[OsString]) -> Vec<&OsString> {
+pub(crate) fn without_own_flags(arguments: &[OsString]) -> Vec<&OsString> {
     let (mut kept, mut rest) = (Vec::new(), arguments.iter());
     while let Some(argument) = rest.next() {
         let text = argument.to_str().unwrap_or_default();

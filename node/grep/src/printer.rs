@@ -17,14 +17,14 @@ use crate::options::{Options, Output};
 use crate::output::SharedOutput;
 use crate::walk::{STANDARD_INPUT, Walk};
 
-pub enum Printer<W> {
+pub(crate) enum Printer<W> {
     Lines(Standard<W>),
     Summary(Summary<W>),
     Json(JSON<W>),
 }
 
 impl<W: WriteColor> Printer<W> {
-    pub fn out(&mut self) -> &mut W {
+    pub(crate) fn out(&mut self) -> &mut W {
         match self {
             Self::Lines(printer) => printer.get_mut(),
             Self::Summary(printer) => printer.get_mut(),
@@ -33,7 +33,7 @@ impl<W: WriteColor> Printer<W> {
     }
 }
 
-pub struct Format<'a> {
+pub(crate) struct Format<'a> {
     options: &'a Options,
     is_terminal: bool,
     has_paths: bool,
@@ -45,7 +45,7 @@ pub struct Format<'a> {
 }
 
 impl<'a> Format<'a> {
-    pub fn new(walk: &Walk<'a>) -> Self {
+    pub(crate) fn new(walk: &Walk<'a>) -> Self {
         let (options, is_terminal) = (walk.options, io::stdout().is_terminal());
         let is_for_people =
             is_terminal && !matches!(&walk.paths[..], [only] if only == STANDARD_INPUT);
@@ -98,19 +98,19 @@ impl<'a> Format<'a> {
         }
     }
 
-    pub fn stream(&self) -> StandardStream {
+    pub(crate) fn stream(&self) -> StandardStream {
         match self.options.line_buffered.unwrap_or(self.is_terminal) {
             true => grep_cli::stdout_buffered_line(self.color()),
             false => grep_cli::stdout_buffered_block(self.color()),
         }
     }
 
-    pub fn shared_output(&self) -> SharedOutput {
+    pub(crate) fn shared_output(&self) -> SharedOutput {
         SharedOutput::new(self.color(), self.file_separator(), self.collects)
     }
 
     /// `is_alone` says whether the printer writes the matches of all files.
-    pub fn printer<W: WriteColor>(&self, out: W, is_alone: bool) -> Printer<W> {
+    pub(crate) fn printer<W: WriteColor>(&self, out: W, is_alone: bool) -> Printer<W> {
         let options = self.options;
         let replacement = options.replacement.clone().map(String::into_bytes);
         let kind = match (options.output, options.quiet) {
@@ -173,7 +173,7 @@ impl<'a> Format<'a> {
         builder
     }
 
-    pub fn path_printer<W: WriteColor>(&self, out: W) -> PathPrinter<W> {
+    pub(crate) fn path_printer<W: WriteColor>(&self, out: W) -> PathPrinter<W> {
         PathPrinterBuilder::new()
             .terminator(if self.options.null { 0 } else { b'\n' })
             .separator(self.options.path_separator)
@@ -182,7 +182,12 @@ impl<'a> Format<'a> {
             .build(out)
     }
 
-    pub fn stats(&self, stats: &Stats, elapsed: Duration, out: &mut dyn Write) -> io::Result<()> {
+    pub(crate) fn stats(
+        &self,
+        stats: &Stats,
+        elapsed: Duration,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
         let seconds = elapsed.as_secs_f64();
         if self.options.output == Output::Json {
             let total = json!({"secs": elapsed.as_secs(), "nanos": elapsed.subsec_nanos(), "human": format!("{seconds:.6}s")});

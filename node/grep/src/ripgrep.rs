@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::parse;
 
 /// The words in the version that tell this program from ripgrep.
-pub const OWN_MARK: &str = "as `aeterna grep`";
+pub(crate) const OWN_MARK: &str = "as `aeterna grep`";
 /// Lists the programs that have already got the command, in the format of `PATH`.
 const TRIED_VARIABLE: &str = "RG_TRIED_BY_AETERNA";
 const VERSION_FLAG: &str = "--version";
@@ -24,7 +24,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_VERSION_BYTES: u64 = 4 << 10;
 
 /// Replaces this process with ripgrep. Returns only if there is none that starts.
-pub fn hand_over(arguments: &[OsString]) {
+pub(crate) fn hand_over(arguments: &[OsString]) {
     // This may be the question of `is_ripgrep`, through a script that adds flags. Asking in turn would never end.
     if arguments.iter().any(|argument| argument == VERSION_FLAG) {
         return;

@@ -23,7 +23,7 @@ const MAX_MAPPED_FILES: usize = 10;
 
 /// Each thread has a clone.
 #[derive(Clone)]
-pub struct Search<'a> {
+pub(crate) struct Search<'a> {
     options: &'a Options,
     matcher: Compiled,
     searcher: Searcher,
@@ -31,13 +31,17 @@ pub struct Search<'a> {
     decompression: Option<DecompressionReaderBuilder>,
 }
 
-pub struct Found {
+pub(crate) struct Found {
     pub has_match: bool,
     pub stats: Option<Stats>,
 }
 
 impl<'a> Search<'a> {
-    pub fn new(walk: &Walk<'a>, matcher: Compiled, has_line_numbers: bool) -> Result<Self, String> {
+    pub(crate) fn new(
+        walk: &Walk<'a>,
+        matcher: Compiled,
+        has_line_numbers: bool,
+    ) -> Result<Self, String> {
         let options = walk.options;
         let decompression = options
             .search_zip
@@ -52,7 +56,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    pub fn file<W: WriteColor>(
+    pub(crate) fn file<W: WriteColor>(
         &mut self,
         target: &Target,
         printer: &mut Printer<W>,

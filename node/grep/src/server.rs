@@ -22,7 +22,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(100);
 impl Answer {
     /// Has the working trees of a slow scan indexed, and starts a server for folders that already have an index. Call
     /// this after the walk, which indexing would slow down.
-    pub fn index_if_useful(&self, files: usize, elapsed: Duration, messages: &Messages) {
+    pub(crate) fn index_if_useful(&self, files: usize, elapsed: Duration, messages: &Messages) {
         let is_slow = is_slow(files, elapsed);
         if self.unindexed.is_empty() || self.has_server && !is_slow {
             return;

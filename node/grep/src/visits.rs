@@ -9,15 +9,15 @@ use crate::walk::Walk;
 
 /// The entries that the walk visits, by their paths as it forms them. The value says whether everything below an entry
 /// is visited too.
-pub struct Visits(HashMap<PathBuf, bool>);
+pub(crate) struct Visits(HashMap<PathBuf, bool>);
 
 impl Visits {
-    pub fn everything(walk: &Walk<'_>) -> Self {
+    pub(crate) fn everything(walk: &Walk<'_>) -> Self {
         Self(walk.paths.iter().map(|path| (path.clone(), true)).collect())
     }
 
     /// Leaves only the candidates in a directory of the arguments, and the excluded entries that flags may select.
-    pub fn narrow(&mut self, walk: &Walk<'_>, directory: &Path, places: &Places) {
+    pub(crate) fn narrow(&mut self, walk: &Walk<'_>, directory: &Path, places: &Places) {
         self.0.insert(directory.to_owned(), false);
         self.0.reserve(places.candidates.len());
         let excluded = places.excluded.iter().map(|path| directory.join(path));
@@ -28,11 +28,11 @@ impl Visits {
     }
 
     /// Returns whether the walk visits nothing but the arguments themselves.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.values().all(|is_whole| !is_whole)
     }
 
-    pub fn includes(&self, path: &Path) -> bool {
+    pub(crate) fn includes(&self, path: &Path) -> bool {
         self.0.contains_key(path)
             || path.ancestors().skip(1).any(|above| self.0.get(above) == Some(&true))
     }

@@ -12,11 +12,11 @@ use ignore::{DirEntry, Match, WalkBuilder};
 use crate::messages::Messages;
 use crate::options::{Options, Output, SortKey, WithoutRules};
 
-pub const STANDARD_INPUT: &str = "-";
+pub(crate) const STANDARD_INPUT: &str = "-";
 /// Maximum number of threads by default. More make the walk slower.
 const MAX_THREADS: usize = 12;
 
-pub struct Walk<'a> {
+pub(crate) struct Walk<'a> {
     pub options: &'a Options,
     pub messages: &'a Messages,
     pub paths: Vec<PathBuf>,
@@ -28,7 +28,7 @@ pub struct Walk<'a> {
 }
 
 /// A file to search.
-pub struct Target {
+pub(crate) struct Target {
     path: PathBuf,
     /// Whether the `./` that the walk has added is left out.
     is_bare: bool,
@@ -38,14 +38,14 @@ pub struct Target {
 }
 
 impl Target {
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         if self.is_bare { without_dot(&self.path) } else { &self.path }
     }
 }
 
 impl<'a> Walk<'a> {
     /// `has_input` says whether standard input is searched if there are no paths.
-    pub fn new(
+    pub(crate) fn new(
         options: &'a Options,
         messages: &'a Messages,
         mut paths: Vec<PathBuf>,
@@ -67,15 +67,15 @@ impl<'a> Walk<'a> {
         Ok(Self { options, messages, paths, is_implicit, start, globs, types })
     }
 
-    pub fn is_one_file(&self) -> bool {
+    pub(crate) fn is_one_file(&self) -> bool {
         matches!(&self.paths[..], [only] if only == STANDARD_INPUT || !only.is_dir())
     }
 
-    pub fn has_only_directories(&self) -> bool {
+    pub(crate) fn has_only_directories(&self) -> bool {
         self.paths.iter().all(|path| path != STANDARD_INPUT && path.is_dir())
     }
 
-    pub fn threads(&self) -> usize {
+    pub(crate) fn threads(&self) -> usize {
         match self.options.threads {
             _ if self.options.sort.is_some() || self.is_one_file() => 1,
             0 => std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS),
@@ -84,7 +84,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns whether the flags may select any entry that is skipped by default.
-    pub fn widens(&self) -> bool {
+    pub(crate) fn widens(&self) -> bool {
         let options = self.options;
         options.hidden
             || options.follow
@@ -95,19 +95,19 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns whether globs or types may select some hidden or ignored entries.
-    pub fn has_selection(&self) -> bool {
+    pub(crate) fn has_selection(&self) -> bool {
         self.globs.num_whitelists() > 0 || !self.options.types.is_empty()
     }
 
     /// Returns whether a glob or a type selects an entry, whichever kind it has.
-    pub fn selects(&self, path: &Path) -> bool {
+    pub(crate) fn selects(&self, path: &Path) -> bool {
         [false, true].into_iter().any(|is_dir| self.globs.matched(path, is_dir).is_whitelist())
             || self.types.matched(path, false).is_whitelist()
     }
 
     /// Returns whether only globs and types can exclude a file that is selected by default, and the order of the files
     /// does not depend on that in their directories.
-    pub fn keeps_default_files(&self) -> bool {
+    pub(crate) fn keeps_default_files(&self) -> bool {
         let (options, off) = (self.options, self.options.without_rules);
         // A rule may also select a file that is hidden, or that another rule ignores.
         let keeps_rules = off == WithoutRules::default() && !options.no_require_git;
@@ -124,17 +124,17 @@ impl<'a> Walk<'a> {
             && has_any_order
     }
 
-    pub fn has_filters(&self) -> bool {
+    pub(crate) fn has_filters(&self) -> bool {
         !self.globs.is_empty() || !self.options.types.is_empty()
     }
 
     /// Returns whether the globs let the walk enter a directory that it enters by default.
-    pub fn enters(&self, directory: &Path) -> bool {
+    pub(crate) fn enters(&self, directory: &Path) -> bool {
         !self.globs.matched(without_dot(directory), true).is_ignore()
     }
 
     /// Returns whether the globs and types keep a file that is selected by default.
-    pub fn keeps(&self, file: &Path) -> bool {
+    pub(crate) fn keeps(&self, file: &Path) -> bool {
         let file = without_dot(file);
         match self.globs.matched(file, false) {
             Match::None => {
@@ -145,7 +145,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns the walk, and an error for each invalid file of `--ignore-file`.
-    pub fn builder(&self) -> (WalkBuilder, Vec<ignore::Error>) {
+    pub(crate) fn builder(&self) -> (WalkBuilder, Vec<ignore::Error>) {
         let (options, off) = (self.options, self.options.without_rules);
         let mut builder = WalkBuilder::from_iter(&self.paths);
         builder
@@ -178,7 +178,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Reports the errors of an entry, and returns it if it is to be searched.
-    pub fn target(&self, entry: Result<DirEntry, ignore::Error>) -> Option<Target> {
+    pub(crate) fn target(&self, entry: Result<DirEntry, ignore::Error>) -> Option<Target> {
         let entry = entry.map_err(|error| self.messages.error(error)).ok()?;
         entry.error().into_iter().for_each(|error| self.messages.invalid_rules(error));
         if !is_searched(&entry) {
@@ -196,12 +196,12 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns the target for a file below a directory of the arguments.
-    pub fn listed_target(&self, path: PathBuf) -> Target {
+    pub(crate) fn listed_target(&self, path: PathBuf) -> Target {
         Target { path, is_bare: self.is_implicit, is_named: false, is_standard_input: false }
     }
 
     /// Returns the files of a walk on this thread, in the order of `--sort`.
-    pub fn in_order(&self, builder: &WalkBuilder) -> Box<dyn Iterator<Item = Target> + '_> {
+    pub(crate) fn in_order(&self, builder: &WalkBuilder) -> Box<dyn Iterator<Item = Target> + '_> {
         let targets = builder.build().filter_map(|entry| self.target(entry));
         let (key, is_descending) = match self.options.sort {
             None | Some((SortKey::Path, false)) => return Box::new(targets),
@@ -228,20 +228,23 @@ impl<'a> Walk<'a> {
     }
 }
 
-pub fn without_dot(path: &Path) -> &Path {
+pub(crate) fn without_dot(path: &Path) -> &Path {
     let rest = path.as_os_str().as_bytes().strip_prefix(b"./");
     rest.map_or(path, |rest| Path::new(OsStr::from_bytes(rest)))
 }
 
 /// Of the entries that the walk finds, only regular files are searched. A named one may be a pipe or a device too.
-pub fn is_searched(entry: &DirEntry) -> bool {
+pub(crate) fn is_searched(entry: &DirEntry) -> bool {
     entry.is_stdin()
         || entry.file_type().is_some_and(|kind| kind.is_file())
         || entry.depth() == 0 && !entry.path().is_dir()
 }
 
 /// Combines lists of globs, each with whether it ignores case.
-pub fn glob_set(start: &Path, lists: &[(&Vec<String>, bool)]) -> Result<Override, ignore::Error> {
+pub(crate) fn glob_set(
+    start: &Path,
+    lists: &[(&Vec<String>, bool)],
+) -> Result<Override, ignore::Error> {
     let mut builder = OverrideBuilder::new(start);
     for (globs, ignores_case) in lists {
         builder.case_insensitive(*ignores_case)?;

@@ -22,7 +22,7 @@ use super::tokens::check_access_control;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     /// List the links of the whole tenant, which needs the action `ManageTokens`. Default: only the caller's.
     all: Option<bool>,
     /// Tenant; default: the caller's. Any other tenant needs the administrator token.
@@ -72,7 +72,7 @@ fn no_such_forge(forges: &BTreeSet<String>) -> Problem {
     (status = 400),
     (status = 403, description = "The caller may not list these links"),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Json<AccountLinkList>, Problem> {
@@ -101,7 +101,7 @@ pub async fn list(
     (status = 403, description = "The caller lacks the action `ManageTokens`"),
     (status = 422, description = "The forge cannot be asked"),
 ))]
-pub async fn add(
+pub(crate) async fn add(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<AccountLinkRequest>,
@@ -140,7 +140,7 @@ pub async fn add(
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct RemoveParameters {
+pub(crate) struct RemoveParameters {
     /// Name of the person; default: the caller. Any other person needs the action `ManageTokens`.
     principal: Option<String>,
     /// Name or URL of the forge; default: the only one on which the person has a link.
@@ -165,7 +165,7 @@ fn capacity(call: &Call, principal: &str) -> Option<LinkSource> {
     (status = 403, description = "Without the action `ManageTokens`, people remove only links that they have made"),
     (status = 404, description = "The person has no such link"),
 ))]
-pub async fn remove(
+pub(crate) async fn remove(
     call: Call,
     Parameters(wanted): Parameters<RemoveParameters>,
 ) -> Result<StatusCode, Problem> {

@@ -28,7 +28,7 @@ fn id_of(uri: &Uri) -> String {
 #[utoipa::path(get, path = "/v1/", tag = "cedar-agent", operation_id = "cedar_agent_alive", responses(
     (status = 204),
 ))]
-pub async fn alive() -> StatusCode {
+pub(crate) async fn alive() -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
@@ -37,7 +37,7 @@ pub async fn alive() -> StatusCode {
     (status = 200, body = Vec<PolicyDocument>),
     (status = 409, description = "The policies come from files"),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     State(state): State<Arc<ServerState>>,
 ) -> Result<Json<Vec<PolicyDocument>>, Problem> {
     let documents = state.access.policy_documents().await?.into_iter();
@@ -52,7 +52,7 @@ pub async fn list(
     (status = 400, description = "The document is invalid; the previous version stays in force"),
     (status = 409, description = "The policies come from files"),
 ))]
-pub async fn store(
+pub(crate) async fn store(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     uri: Uri,
@@ -70,7 +70,7 @@ pub async fn store(
     (status = 404, description = "There is no such document"),
     (status = 409, description = "This is the last document, or the policies come from files"),
 ))]
-pub async fn remove(
+pub(crate) async fn remove(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     uri: Uri,
@@ -85,7 +85,7 @@ pub async fn remove(
     (status = 204),
     (status = 400, description = "The list is not empty"),
 ))]
-pub async fn data(JsonBody(entities): JsonBody<Value>) -> Result<StatusCode, Problem> {
+pub(crate) async fn data(JsonBody(entities): JsonBody<Value>) -> Result<StatusCode, Problem> {
     let is_empty = match &entities {
         Value::Array(list) => list.is_empty(),
         // An OPAL server without a data source sends an empty object.

@@ -20,7 +20,7 @@ const DEFAULT_DAYS: i64 = 30;
 const MAX_DAYS: i64 = 400;
 const MAX_REPOSITORIES: u32 = 1000;
 
-pub async fn shown(
+pub(crate) async fn shown(
     call: &Call,
     mut repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<Repository>, Problem> {
@@ -45,7 +45,7 @@ pub async fn shown(
     Ok(shown.collect())
 }
 
-pub async fn shown_one(
+pub(crate) async fn shown_one(
     call: &Call,
     repository: aeterna_repo::Repository,
 ) -> Result<Json<Repository>, Problem> {
@@ -61,7 +61,7 @@ pub async fn shown_one(
     (status = 409, description = "The repository was never indexed"),
     ForwardingErrors,
 ))]
-pub async fn archive(call: Call, _: NoParameters) -> Queued {
+pub(crate) async fn archive(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoArchive");
     let repository = call.repository().await?;
     repository.archive().await?;
@@ -77,7 +77,7 @@ pub async fn archive(call: Call, _: NoParameters) -> Queued {
     (status = 409, description = "The repository is hidden, and another one has its name or URL"),
     ForwardingErrors,
 ))]
-pub async fn restore(call: Call, _: NoParameters) -> Queued {
+pub(crate) async fn restore(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoRestore");
     match NamedRepository::find(&call, Action::ArchiveRepository).await? {
         NamedRepository::Visible(repository) => {
@@ -98,7 +98,7 @@ pub async fn restore(call: Call, _: NoParameters) -> Queued {
     (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn pin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
+pub(crate) async fn pin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.pin(true).await?;
     shown_one(&call, repository.into_inner()).await
@@ -110,7 +110,7 @@ pub async fn pin(call: Call, _: NoParameters) -> Result<Json<Repository>, Proble
     (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
+pub(crate) async fn unpin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.pin(false).await?;
     shown_one(&call, repository.into_inner()).await
@@ -122,7 +122,7 @@ pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<Repository>, Prob
     (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn follow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
+pub(crate) async fn follow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.set_followed(true).await?;
     shown_one(&call, repository.into_inner()).await
@@ -134,7 +134,7 @@ pub async fn follow(call: Call, _: NoParameters) -> Result<Json<Repository>, Pro
     (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn unfollow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
+pub(crate) async fn unfollow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.set_followed(false).await?;
     shown_one(&call, repository.into_inner()).await
@@ -146,7 +146,7 @@ pub async fn unfollow(call: Call, _: NoParameters) -> Result<Json<Repository>, P
     (status = 200, body = TransitionList),
     (status = 404),
 ))]
-pub async fn transitions(
+pub(crate) async fn transitions(
     call: Call,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<TransitionList>, Problem> {
@@ -159,7 +159,7 @@ pub async fn transitions(
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct UsageParameters {
+pub(crate) struct UsageParameters {
     /// Number of days, today included, 1 to 400; default 30.
     #[param(minimum = 1, maximum = 400)]
     days: Option<i64>,
@@ -173,7 +173,7 @@ pub struct UsageParameters {
     (status = 400),
     (status = 404),
 ))]
-pub async fn usage(
+pub(crate) async fn usage(
     call: Call,
     Parameters(parameters): Parameters<UsageParameters>,
 ) -> Result<Json<Usage>, Problem> {

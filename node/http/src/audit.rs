@@ -13,7 +13,7 @@ use super::repos::limit_of;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct AuditParameters {
+pub(crate) struct AuditParameters {
     /// `nextCursor` of the previous page, or the number of the last known record.
     cursor: Option<u64>,
     /// Records per page, 1 to 1000; default 100.
@@ -27,7 +27,7 @@ pub struct AuditParameters {
     (status = 200, body = AuditList),
     (status = 400),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<AuditParameters>,
 ) -> Result<Json<AuditList>, Problem> {
@@ -49,7 +49,7 @@ pub async fn list(
     (status = 200, body = AuditVerified),
     (status = 500, description = "The log is not intact: `brokenAudit` has the first inconsistent record"),
 ))]
-pub async fn verify(call: Call, _: NoParameters) -> Result<Json<AuditVerified>, Problem> {
+pub(crate) async fn verify(call: Call, _: NoParameters) -> Result<Json<AuditVerified>, Problem> {
     let checked = call.catalog().check_audit(&call.caller.tenant).await;
     let chain = checked?.map_err(|broken| {
         tracing::error!(tenant = broken.tenant, record = broken.reason.sequence(), "{broken}");

@@ -24,7 +24,7 @@ use crate::RouteState;
 
 /// A request whose caller was admitted to its route. Routes that need no sign-in have none.
 #[derive(SendSync)]
-pub struct Call {
+pub(crate) struct Call {
     pub state: Arc<ServerState>,
     pub forges: Arc<Forges>,
     pub caller: Arc<Actor>,
@@ -48,44 +48,44 @@ impl FromRequestParts<RouteState> for Call {
 }
 
 impl Call {
-    pub fn catalog(&self) -> &Catalog {
+    pub(crate) fn catalog(&self) -> &Catalog {
         self.state.manager.catalog()
     }
 
-    pub fn operations(&self) -> Operations<'_> {
+    pub(crate) fn operations(&self) -> Operations<'_> {
         self.state.manager.for_caller(&self.caller)
     }
 
     /// Finds the repository that the path names, and checks the route's action on it.
-    pub async fn repository(&self) -> Result<CheckedRepository, Problem> {
+    pub(crate) async fn repository(&self) -> Result<CheckedRepository, Problem> {
         self.by.repository(&self.state, &self.subject).await
     }
 
-    pub fn may_find(&self) -> impl Fn(&Repository) -> bool {
+    pub(crate) fn may_find(&self) -> impl Fn(&Repository) -> bool {
         may_find(&self.state, &self.caller)
     }
 
     /// Returns whether the policies allow an action on the caller's tenant.
-    pub fn may(&self, action: Action) -> bool {
+    pub(crate) fn may(&self, action: Action) -> bool {
         self.state.access.allows(&self.caller, action, &Resource::Tenant(&self.caller.tenant))
     }
 
-    pub fn is_administrator(&self) -> bool {
+    pub(crate) fn is_administrator(&self) -> bool {
         self.may(Action::ManageTokens)
     }
 
-    pub fn may_act_in(&self, tenant: &str) -> bool {
+    pub(crate) fn may_act_in(&self, tenant: &str) -> bool {
         tenant == self.caller.tenant || self.caller.sign_in == SignInMethod::AdministratorToken
     }
 
     /// Checks an action on the caller's tenant, and records the decision in the audit log.
-    pub async fn check(&self, action: Action, object: &Object) -> Result<(), Problem> {
+    pub(crate) async fn check(&self, action: Action, object: &Object) -> Result<(), Problem> {
         let tenant = Resource::Tenant(&self.caller.tenant);
         self.by.check(&self.state.access, action, &tenant, object).await
     }
 
     /// Records in the audit log a decision that the handler made itself.
-    pub async fn record(
+    pub(crate) async fn record(
         &self,
         action: Action,
         object: &Object,
@@ -95,12 +95,12 @@ impl Call {
     }
 
     /// Records a refusal in the audit log, and fails with it.
-    pub async fn refuse<T>(&self, action: Action, object: &Object) -> Result<T, Problem> {
+    pub(crate) async fn refuse<T>(&self, action: Action, object: &Object) -> Result<T, Problem> {
         self.record(action, object, false).await?;
         Err(forbidden(&self.state.access, &self.caller, action))
     }
 
-    pub fn count_usage(&self, kind: &'static str) {
+    pub(crate) fn count_usage(&self, kind: &'static str) {
         self.state.metrics.usage(&self.caller.tenant, kind);
     }
 }
@@ -108,7 +108,7 @@ impl Call {
 /// Refuses a URL with parameters.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct NoParameters {}
+pub(crate) struct NoParameters {}
 
 impl<S: Send + Sync> FromRequestParts<S> for NoParameters {
     type Rejection = Problem;

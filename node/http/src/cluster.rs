@@ -25,7 +25,7 @@ const RESPONSE_GRACE: Duration = Duration::from_millis(500);
 /// Options of a rebalancing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct RebalanceRequest {
+pub(crate) struct RebalanceRequest {
     /// Only report the planned moves.
     #[serde(default)]
     pub dry_run: bool,
@@ -34,7 +34,7 @@ pub struct RebalanceRequest {
 /// The target of a shard move.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct MoveRequest {
+pub(crate) struct MoveRequest {
     /// Name of the node.
     pub to: String,
 }
@@ -42,7 +42,7 @@ pub struct MoveRequest {
 /// The node to pin a shard to.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct PinRequest {
+pub(crate) struct PinRequest {
     /// Name of the node; null removes the pin.
     pub to: Option<String>,
 }
@@ -50,7 +50,7 @@ pub struct PinRequest {
 /// An empty object.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct NoMembers {}
+pub(crate) struct NoMembers {}
 
 fn cluster_of(call: &Call) -> Result<&Arc<Cluster>, Problem> {
     call.state.cluster.as_ref().ok_or_else(|| {
@@ -67,7 +67,7 @@ fn cluster_of(call: &Call) -> Result<&Arc<Cluster>, Problem> {
     (status = 200, body = ClusterStatus),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn status(call: Call, _: NoParameters) -> Result<Json<ClusterStatus>, Problem> {
+pub(crate) async fn status(call: Call, _: NoParameters) -> Result<Json<ClusterStatus>, Problem> {
     let manager = &call.state.manager;
     let (upkeep, forgotten) =
         tokio::join!(manager.without_upkeep_since(), manager.forgotten_git_data());
@@ -101,7 +101,7 @@ fn is_upkeep_late(waited_hours: i64, uptime_hours: u64) -> bool {
     (status = 200, body = NodeList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn nodes(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
+pub(crate) async fn nodes(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
     Ok(Json(NodeList { nodes: cluster_of(&call)?.nodes() }))
 }
 
@@ -110,7 +110,7 @@ pub async fn nodes(call: Call, _: NoParameters) -> Result<Json<NodeList>, Proble
     (status = 200, body = ClusterEventList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn events(call: Call, _: NoParameters) -> Result<Json<ClusterEventList>, Problem> {
+pub(crate) async fn events(call: Call, _: NoParameters) -> Result<Json<ClusterEventList>, Problem> {
     Ok(Json(ClusterEventList { events: cluster_of(&call)?.events() }))
 }
 
@@ -119,7 +119,7 @@ pub async fn events(call: Call, _: NoParameters) -> Result<Json<ClusterEventList
     (status = 200, body = ShardList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn shards(call: Call, _: NoParameters) -> Result<Json<ShardList>, Problem> {
+pub(crate) async fn shards(call: Call, _: NoParameters) -> Result<Json<ShardList>, Problem> {
     Ok(Json(cluster_of(&call)?.shards()))
 }
 
@@ -129,7 +129,7 @@ pub async fn shards(call: Call, _: NoParameters) -> Result<Json<ShardList>, Prob
     (status = 200, body = Shard),
     (status = 404, description = "There is no such shard, or the server is not in a cluster"),
 ))]
-pub async fn shard(
+pub(crate) async fn shard(
     call: Call,
     Path(shard): Path<u32>,
     _: NoParameters,
@@ -146,7 +146,7 @@ pub async fn shard(
     (status = 409, description = "The shard cannot be moved to that node"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn move_shard(
+pub(crate) async fn move_shard(
     call: Call,
     Path(shard): Path<u32>,
     JsonBody(request): JsonBody<MoveRequest>,
@@ -163,7 +163,7 @@ pub async fn move_shard(
     (status = 409, description = "The shard cannot be pinned to that node"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn pin_shard(
+pub(crate) async fn pin_shard(
     call: Call,
     Path(shard): Path<u32>,
     JsonBody(request): JsonBody<PinRequest>,
@@ -178,7 +178,7 @@ pub async fn pin_shard(
     (status = 409, description = "Shards are still being restored"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn rebalance(
+pub(crate) async fn rebalance(
     call: Call,
     JsonBody(request): JsonBody<RebalanceRequest>,
 ) -> Result<Json<Rebalance>, Problem> {
@@ -193,7 +193,7 @@ pub async fn rebalance(
     (status = 409, description = "No other node can take over the shards"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn drain(
+pub(crate) async fn drain(
     call: Call,
     _body: Option<JsonBody<NoMembers>>,
 ) -> Result<(StatusCode, Json<NodeList>), Problem> {
@@ -209,7 +209,7 @@ pub async fn drain(
     (status = 404, description = "There is no such node, or the server is not in a cluster"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn undrain(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
+pub(crate) async fn undrain(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
     let cluster = cluster_of(&call)?;
     cluster.undrain_node(&call.subject).await?;
     Ok(Json(NodeList { nodes: cluster.nodes() }))
@@ -222,7 +222,7 @@ pub async fn undrain(call: Call, _: NoParameters) -> Result<Json<NodeList>, Prob
     (status = 404, description = "The server is not in a cluster"),
     (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones"),
 ))]
-pub async fn recover(
+pub(crate) async fn recover(
     call: Call,
     JsonBody(request): JsonBody<RecoverRequest>,
 ) -> Result<(StatusCode, Json<RecoverPlan>), Problem> {
@@ -256,7 +256,7 @@ pub async fn recover(
     (status = 409, description = "The node owns shards, or is alive"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     cluster_of(&call)?.remove_node(&call.subject).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -17,7 +17,7 @@ use super::history::{HistorySlots, limit_of};
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct RevisionParameters {
+pub(crate) struct RevisionParameters {
     /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     pub rev: Option<String>,
 }
@@ -25,7 +25,7 @@ pub struct RevisionParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct CommitsParameters {
+pub(crate) struct CommitsParameters {
     /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     rev: Option<String>,
     /// Revision whose commits are left out.
@@ -40,7 +40,7 @@ pub struct CommitsParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct DiffParameters {
+pub(crate) struct DiffParameters {
     /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     rev: Option<String>,
     /// Revision to compare with; the first parent when missing.
@@ -63,7 +63,7 @@ pub struct DiffParameters {
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn commit(
+pub(crate) async fn commit(
     call: Call,
     Parameters(parameters): Parameters<RevisionParameters>,
 ) -> Result<Json<CommitDetails>, Problem> {
@@ -80,7 +80,7 @@ pub async fn commit(
     (status = 422, description = "Too many commits would have to be read"),
     ForwardingErrors,
 ))]
-pub async fn commits(
+pub(crate) async fn commits(
     call: Call,
     State(histories): State<HistorySlots>,
     Parameters(parameters): Parameters<CommitsParameters>,
@@ -102,7 +102,7 @@ pub async fn commits(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn diff(
+pub(crate) async fn diff(
     call: Call,
     State(histories): State<HistorySlots>,
     Parameters(parameters): Parameters<DiffParameters>,

@@ -16,7 +16,7 @@ use super::call::Call;
 const MAX_ERRORS: u32 = 100;
 
 /// The repositories of a connection that one caller may find.
-pub enum Connected {
+pub(crate) enum Connected {
     /// The caller may find all repositories of the connection.
     Whole(ConnectedCounts),
     Found {
@@ -27,7 +27,7 @@ pub enum Connected {
 }
 
 impl Connected {
-    pub async fn read(call: &Call, connection: &Connection) -> Result<Self, Problem> {
+    pub(crate) async fn read(call: &Call, connection: &Connection) -> Result<Self, Problem> {
         let catalog = call.catalog();
         if finds_everything(&call.state, &call.caller) {
             return Ok(Self::Whole(catalog.count_connected(connection.id).await?));
@@ -42,7 +42,7 @@ impl Connected {
     }
 
     /// Returns the first repositories that a person has removed.
-    pub async fn excluded(
+    pub(crate) async fn excluded(
         call: &Call,
         connection: &Connection,
     ) -> Result<Vec<ExcludedRepository>, Problem> {
@@ -68,7 +68,7 @@ impl Connected {
         Ok(all)
     }
 
-    pub fn counts(&self) -> ConnectedCounts {
+    pub(crate) fn counts(&self) -> ConnectedCounts {
         let (all, waiting) = match self {
             Self::Whole(counts) => return counts.clone(),
             Self::Found { found, waiting } => (found, *waiting),
@@ -89,7 +89,7 @@ impl Connected {
 
     /// Returns the first repositories that cannot be added, or whose data from the forge is
     /// incomplete.
-    pub async fn errors(
+    pub(crate) async fn errors(
         &self,
         call: &Call,
         connection: &Connection,
@@ -167,7 +167,7 @@ fn finds(
 }
 
 /// Returns whether the policies would let a caller find a repository of a forge.
-pub fn would_find(call: &Call, listed: &ListedRepository) -> bool {
+pub(crate) fn would_find(call: &Call, listed: &ListedRepository) -> bool {
     let attributes = RepositoryAttributes {
         id: RepositoryAttributes::NOT_ADDED,
         tenant: &call.caller.tenant,

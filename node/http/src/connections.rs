@@ -78,7 +78,7 @@ async fn find(call: &Call) -> Result<catalog::Connection, Problem> {
     (status = 200, body = ConnectionList),
     (status = 403),
 ))]
-pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionList>, Problem> {
+pub(crate) async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionList>, Problem> {
     let found = call.catalog().connections(Some(&call.caller.tenant)).await;
     let mut connections = Vec::new();
     for connection in found? {
@@ -98,7 +98,7 @@ pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionList>, P
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
 ))]
-pub async fn add(
+pub(crate) async fn add(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
@@ -122,7 +122,7 @@ pub async fn add(
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
 ))]
-pub async fn preview(
+pub(crate) async fn preview(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
@@ -171,7 +171,7 @@ fn problem_of(error: ConnectError) -> Problem {
     (status = 200, body = Connection),
     (status = 404),
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<Connection>, Problem> {
+pub(crate) async fn show(call: Call, _: NoParameters) -> Result<Json<Connection>, Problem> {
     let found = find(&call).await?;
     let secrets = call.forges.webhook_secrets(found.id).await?;
     let path = webhook_path(&found.kind, found.id);
@@ -195,7 +195,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<Connection>, Probl
     (status = 202, description = "The forge's repositories will be listed shortly"),
     (status = 404),
 ))]
-pub async fn sync(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn sync(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     let found = find(&call).await?;
     call.forges.request_scan(found.id, true).await?;
     call.forges.sync_comments_of_connection(found.id).await?;
@@ -211,7 +211,7 @@ pub async fn sync(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     (status = 404),
     (status = 409, description = "The connection provides the permissions of repositories that are still on this server"),
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     let found = find(&call).await?;
     call.forges.disconnect(requester(&call), &found).await.map_err(problem_of)?;
     Ok(StatusCode::NO_CONTENT)

@@ -43,7 +43,7 @@ fn id_of(call: &Call) -> Result<Uuid, Problem> {
     (status = 403),
     (status = 503, description = "The credentials cannot be read now"),
 ))]
-pub async fn list(call: Call, _: NoParameters) -> Result<Json<CredentialList>, Problem> {
+pub(crate) async fn list(call: Call, _: NoParameters) -> Result<Json<CredentialList>, Problem> {
     let found = store(&call)?.list(&call.caller.tenant).await.map_err(failed)?;
     Ok(Json(CredentialList { credentials: found.into_iter().map(Credential::from).collect() }))
 }
@@ -55,7 +55,7 @@ pub async fn list(call: Call, _: NoParameters) -> Result<Json<CredentialList>, P
     (status = 403),
     (status = 409, description = "A credential with this prefix already exists"),
 ))]
-pub async fn add(
+pub(crate) async fn add(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<CredentialRequest>,
@@ -187,7 +187,7 @@ fn key_file_error(text: &str) -> Option<&'static str> {
     (status = 400),
     (status = 404),
 ))]
-pub async fn rotate(
+pub(crate) async fn rotate(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<RotateRequest>,
@@ -210,7 +210,7 @@ pub async fn rotate(
     (status = 204, description = "The credential was removed"),
     (status = 404),
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     store(&call)?.remove(&call.caller.tenant, id_of(&call)?).await.map_err(failed)?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -222,7 +222,7 @@ pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> 
     (status = 400),
     (status = 404),
 ))]
-pub async fn test(
+pub(crate) async fn test(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<CredentialTestRequest>,

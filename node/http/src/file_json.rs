@@ -17,7 +17,7 @@ use futures_util::stream;
 /// Bytes of text that are encoded at a time. A smaller file is sent in one piece, with its length.
 const PART_BYTES: usize = 256 << 10;
 
-pub async fn response(file: FileContent, owners: Vec<String>) -> Result<Response, Problem> {
+pub(crate) async fn response(file: FileContent, owners: Vec<String>) -> Result<Response, Problem> {
     let is_small = file.content.len() <= PART_BYTES;
     let described = move || File { owners, ..File::from(file) };
     let headers = [(header::CONTENT_TYPE, "application/json")];

@@ -17,7 +17,7 @@ use super::file_json;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct PathParameters {
+pub(crate) struct PathParameters {
     /// Path from the repository's root.
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
@@ -29,7 +29,7 @@ pub struct PathParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct TreeParameters {
+pub(crate) struct TreeParameters {
     /// Path from the repository's root; the root itself when missing.
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
@@ -39,14 +39,17 @@ pub struct TreeParameters {
 }
 
 impl PathParameters {
-    pub fn file(self) -> Result<(Vec<u8>, Option<String>), Problem> {
+    pub(crate) fn file(self) -> Result<(Vec<u8>, Option<String>), Problem> {
         let path = path_of(self.path, self.path_base64)?
             .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
         Ok((path, self.rev))
     }
 }
 
-pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Vec<u8>>, Problem> {
+pub(crate) fn path_of(
+    text: Option<String>,
+    base64: Option<String>,
+) -> Result<Option<Vec<u8>>, Problem> {
     match (text, base64) {
         (Some(_), Some(_)) => {
             Err(Problem::parameter("pathBase64", "give `path` or `pathBase64`, not both"))
@@ -69,7 +72,7 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
     (status = 422, description = "The file is too large"),
     ForwardingErrors,
 ))]
-pub async fn file(
+pub(crate) async fn file(
     call: Call,
     Parameters(parameters): Parameters<PathParameters>,
 ) -> Result<Response, Problem> {
@@ -88,7 +91,7 @@ pub async fn file(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn tree(
+pub(crate) async fn tree(
     call: Call,
     Parameters(parameters): Parameters<TreeParameters>,
 ) -> Result<Json<Tree>, Problem> {

@@ -23,7 +23,7 @@ const MAX_SHOWN: usize = 200;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct PageParameters {
+pub(crate) struct PageParameters {
     /// `nextCursor` of the previous page.
     cursor: Option<String>,
     /// Repositories per page, 1 to 1000; default 100.
@@ -36,7 +36,7 @@ pub struct PageParameters {
     (status = 200, body = FormerNameList),
     (status = 400),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<PageParameters>,
 ) -> Result<Json<FormerNameList>, Problem> {
@@ -57,7 +57,7 @@ pub async fn list(
     (status = 400, description = "The repository has no such former name"),
     (status = 404, description = "No repository has this current name"),
 ))]
-pub async fn release(
+pub(crate) async fn release(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<ReleaseRequest>,

@@ -39,16 +39,16 @@ use super::context::REQUEST_ID;
 use super::hidden::find_instead;
 
 /// Maximum size of another node's response that is read whole.
-pub const MAX_FORWARDED: usize = 64 << 20;
+pub(crate) const MAX_FORWARDED: usize = 64 << 20;
 const PART_BYTES: usize = 256 << 10;
 /// Responses below this size are buffered, so that they have a `Content-Length` and cannot fail halfway.
 const HELD_BYTES: usize = 1 << 20;
 /// Number of body parts that are buffered for the client.
 const PARTS_AHEAD: usize = 16;
-pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
-pub const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
-pub const OPENING_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const OPENING_PAUSE: Duration = Duration::from_millis(50);
 /// A forwarded request waits at least this long, as a failed check of its node may be out of date.
 const MIN_PATIENCE: Duration = Duration::from_secs(3);
 const HEALTH_INTERVAL: Duration = Duration::from_millis(200);
@@ -66,7 +66,7 @@ type Messages = Streaming<proto::ForwardResponse>;
 
 /// The id for a new repository, which determines its shard.
 #[derive(Clone, Copy, Debug)]
-pub struct NewId(pub RepositoryId);
+pub(crate) struct NewId(pub RepositoryId);
 
 /// Chooses the id for a repository that a caller adds. In a cluster, it maps to a shard that is being served.
 pub(crate) async fn new_id(
@@ -85,7 +85,11 @@ pub(crate) async fn new_id(
 }
 
 /// Forwards the addition of a repository to the owner of its shard.
-pub async fn add_at_owner(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
+pub(crate) async fn add_at_owner(
+    call: Call,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
     if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
@@ -104,7 +108,11 @@ pub async fn add_at_owner(call: Call, request: Request, next: Next) -> Result<Re
 }
 
 /// Forwards a request about a repository to the owner of its shard.
-pub async fn to_owner(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
+pub(crate) async fn to_owner(
+    call: Call,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
     if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
@@ -117,7 +125,7 @@ pub async fn to_owner(call: Call, request: Request, next: Next) -> Result<Respon
 }
 
 /// Finds the repository that the request's path names, and checks the route's permission on it.
-pub async fn named_repository(call: &Call) -> Result<RepositoryId, Problem> {
+pub(crate) async fn named_repository(call: &Call) -> Result<RepositoryId, Problem> {
     let repository = call.repository().await?;
     // Only the first part of a split repository is public; clients cannot address the other parts.
     if repository.is_further_part() {
@@ -128,7 +136,7 @@ pub async fn named_repository(call: &Call) -> Result<RepositoryId, Problem> {
     Ok(repository.id)
 }
 
-pub enum Forwarding {
+pub(crate) enum Forwarding {
     Answered(Response),
     /// No other node has performed the request, and this node must.
     Here(Request),
@@ -145,7 +153,7 @@ impl Forwarding {
 
 /// Forwards a request to the owner of a repository's shard, unless it was forwarded to this node. If the shard is
 /// changing its owner, this waits up to [`SHARD_OPEN_TIMEOUT`].
-pub async fn forward(
+pub(crate) async fn forward(
     call: &Call,
     id: RepositoryId,
     request: Request,
@@ -224,7 +232,7 @@ async fn unless_lost<T>(
     }
 }
 
-pub fn not_served(place: Location) -> Problem {
+pub(crate) fn not_served(place: Location) -> Problem {
     Problem::shard_unavailable(match place {
         Location::Nowhere(reason) => reason,
         Location::Here | Location::There { .. } => {
@@ -234,7 +242,7 @@ pub fn not_served(place: Location) -> Problem {
 }
 
 /// Encodes a request, without its shard and its body.
-pub fn message_of(caller: &Actor, parts: &request::Parts) -> proto::ForwardRequest {
+pub(crate) fn message_of(caller: &Actor, parts: &request::Parts) -> proto::ForwardRequest {
     let mut headers = parts.headers.clone();
     for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) =
@@ -253,7 +261,7 @@ pub fn message_of(caller: &Actor, parts: &request::Parts) -> proto::ForwardReque
     }
 }
 
-pub async fn send(
+pub(crate) async fn send(
     state: &ServerState,
     cluster: &Arc<Cluster>,
     (node, address): (&NodeName, &str),
@@ -332,12 +340,12 @@ async fn pass_on(
     }
 }
 
-pub fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
+pub(crate) fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
     cluster.metrics().forward_shed();
     Problem::too_many_forwards(cluster.name().as_str(), state.config.concurrent_forwards)
 }
 
-pub fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
+pub(crate) fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
     let fault = match status.code() {
         Code::FailedPrecondition => "is opening it or handing it over".to_owned(),
         _ => format!("does not answer ({})", reason_of(status)),
@@ -371,7 +379,7 @@ fn put_headers(from: &[proto::Header], into: &mut HeaderMap) {
 
 /// Handles a forwarded request. Fails with [`Code::FailedPrecondition`] unless this node owns the
 /// shard under the request's epoch, or has a copy of it and the request is a read.
-pub async fn answer(
+pub(crate) async fn answer(
     state: &ServerState,
     cluster: &Cluster,
     router: &Router,
@@ -414,7 +422,9 @@ pub async fn answer(
 }
 
 /// Encodes a response as several messages: status and headers, then the parts of the body.
-pub fn in_parts(answer: Response) -> impl Stream<Item = Result<proto::ForwardResponse, Status>> {
+pub(crate) fn in_parts(
+    answer: Response,
+) -> impl Stream<Item = Result<proto::ForwardResponse, Status>> {
     let (parts, body) = answer.into_parts();
     let body = body.into_data_stream().flat_map(|frame| {
         let (mut left, mut failed) = match frame {

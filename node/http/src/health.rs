@@ -29,7 +29,7 @@ const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=
 /// The response of the liveness probe.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Alive {
+pub(crate) struct Alive {
     /// Always `alive`.
     status: &'static str,
     /// Name of the node.
@@ -41,7 +41,7 @@ pub struct Alive {
 }
 
 impl Alive {
-    pub fn since(started: Instant, node: &str) -> Self {
+    pub(crate) fn since(started: Instant, node: &str) -> Self {
         Self {
             status: "alive",
             node: node.to_owned(),
@@ -54,7 +54,7 @@ impl Alive {
 /// The response of the readiness probe.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Ready {
+pub(crate) struct Ready {
     /// Always `ready`.
     status: &'static str,
     /// Number of running jobs. With access control, this and `jobsWaiting` are only in `/metrics`,
@@ -88,7 +88,7 @@ impl Ready {
 
 /// Checks only that the process runs.
 #[utoipa::path(get, path = "/livez", tag = "operation", responses((status = 200, body = Alive)))]
-pub async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
+pub(crate) async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
     Json(Alive::since(state.started, &state.config.node_name))
 }
 
@@ -99,7 +99,7 @@ pub async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
     (status = 200, body = Ready),
     (status = 503),
 ))]
-pub async fn ready(
+pub(crate) async fn ready(
     State(state): State<Arc<ServerState>>,
     client: Option<Extension<LocalClient>>,
 ) -> Result<Json<Ready>, Problem> {
@@ -177,7 +177,7 @@ async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
 #[utoipa::path(get, path = "/metrics", tag = "operation", responses(
     (status = 200, body = String, content_type = "application/openmetrics-text"),
 ))]
-pub async fn metrics(State(state): State<Arc<ServerState>>) -> Result<Response, Problem> {
+pub(crate) async fn metrics(State(state): State<Arc<ServerState>>) -> Result<Response, Problem> {
     Ok(openmetrics(measure(&state).await?))
 }
 
@@ -240,7 +240,7 @@ async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)
     (status = 204, description = "All work has ended or was abandoned; the process exits"),
     (status = 403, description = "The request is not from the server's machine"),
 ))]
-pub async fn shutdown(
+pub(crate) async fn shutdown(
     State(state): State<Arc<ServerState>>,
     peer: Option<Extension<Peer>>,
     headers: HeaderMap,
@@ -249,7 +249,7 @@ pub async fn shutdown(
 }
 
 /// Stops the server if the peer is local, and waits until its work has ended.
-pub async fn stop_by(
+pub(crate) async fn stop_by(
     peer: Option<Extension<Peer>>,
     headers: &HeaderMap,
     stop: &Stop,

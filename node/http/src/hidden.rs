@@ -22,7 +22,7 @@ const PAGE: u32 = 100;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct HiddenParameters {
+pub(crate) struct HiddenParameters {
     /// `nextCursor` of the previous page.
     cursor: Option<String>,
     /// Repositories per page, 1 to 1000; default 100.
@@ -38,7 +38,7 @@ pub struct HiddenParameters {
     (status = 400),
     (status = 403),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<HiddenParameters>,
 ) -> Result<Json<HiddenRepositories>, Problem> {
@@ -62,7 +62,7 @@ pub async fn list(
 }
 
 /// Returns the first repositories that a connection has hidden.
-pub async fn hidden_by(
+pub(crate) async fn hidden_by(
     call: &Call,
     connection: Uuid,
 ) -> Result<Vec<repos::HiddenRepository>, Problem> {
@@ -72,7 +72,7 @@ pub async fn hidden_by(
 }
 
 /// Finds the hidden repository that the path names, after the search for a visible one has failed with `missing`.
-pub async fn find_instead(
+pub(crate) async fn find_instead(
     call: &Call,
     action: Action,
     missing: Problem,
@@ -85,14 +85,14 @@ pub async fn find_instead(
     found.pop().ok_or(missing)
 }
 
-pub enum NamedRepository {
+pub(crate) enum NamedRepository {
     Visible(Box<CheckedRepository>),
     Hidden(Box<HiddenRepository>),
 }
 
 impl NamedRepository {
     /// Like [`Call::repository`], for a route that also accepts a hidden repository. `action` is that of the route.
-    pub async fn find(call: &Call, action: Action) -> Result<Self, Problem> {
+    pub(crate) async fn find(call: &Call, action: Action) -> Result<Self, Problem> {
         let missing = match call.repository().await {
             Ok(repository) => return Ok(Self::Visible(Box::new(repository))),
             Err(problem) => problem,

@@ -25,7 +25,7 @@ const MAX_LIMIT: u32 = 1_000;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct HistoryParameters {
+pub(crate) struct HistoryParameters {
     /// Path of a file or folder from the repository's root.
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
@@ -41,7 +41,7 @@ pub struct HistoryParameters {
     limit: Option<u32>,
 }
 
-pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
+pub(crate) fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
     match limit.unwrap_or(LIMIT) {
         limit @ 1..=MAX_LIMIT => Ok(limit as usize),
         _ => Err(Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}"))),
@@ -50,14 +50,14 @@ pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
 
 /// One permit for each file history or diff that may be read.
 #[derive(Clone)]
-pub struct HistorySlots(Admission);
+pub(crate) struct HistorySlots(Admission);
 
 impl HistorySlots {
-    pub fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config) -> Self {
         Self(Admission::new(CONCURRENT as u64, Duration::from_secs(config.search_queue_seconds)))
     }
 
-    pub async fn take(&self, caller: &Actor) -> Result<Permit, Problem> {
+    pub(crate) async fn take(&self, caller: &Actor) -> Result<Permit, Problem> {
         let permit = self.0.admit(number_of(caller)).await;
         permit.ok_or_else(|| Problem::too_many_histories(CONCURRENT))
     }
@@ -73,7 +73,7 @@ impl HistorySlots {
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn history(
+pub(crate) async fn history(
     call: Call,
     State(histories): State<HistorySlots>,
     Parameters(parameters): Parameters<HistoryParameters>,
@@ -99,7 +99,7 @@ pub async fn history(
     (status = 422, description = "The file is too large"),
     ForwardingErrors,
 ))]
-pub async fn blame(
+pub(crate) async fn blame(
     call: Call,
     State(histories): State<HistorySlots>,
     Parameters(parameters): Parameters<PathParameters>,

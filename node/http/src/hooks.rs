@@ -37,7 +37,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct HookParameters {
+pub(crate) struct HookParameters {
     /// The connection's secret; only for Gerrit, which cannot sign its messages.
     #[param(value_type = Option<String>)]
     token: Option<Secret>,
@@ -117,7 +117,7 @@ impl MessageBudget {
     (status = 413, description = "The body is too large"),
     (status = 503, description = "The message cannot be handled now; it may be sent again"),
 ))]
-pub async fn take(
+pub(crate) async fn take(
     State(state): State<Arc<ServerState>>,
     State(messages): State<Arc<MessageBudget>>,
     State(forges): State<Arc<Forges>>,

@@ -38,7 +38,7 @@ const LARGEST_OF_NODE: usize = 200;
     (status = 200, body = IndexingStatus),
     (status = 400),
 ))]
-pub async fn indexing_status(
+pub(crate) async fn indexing_status(
     call: Call,
     _: NoParameters,
     request: Parts,
@@ -51,7 +51,11 @@ pub async fn indexing_status(
     (status = 200, body = DiskUsage),
     (status = 400),
 ))]
-pub async fn disk_usage(call: Call, _: NoParameters, request: Parts) -> Result<Response, Problem> {
+pub(crate) async fn disk_usage(
+    call: Call,
+    _: NoParameters,
+    request: Parts,
+) -> Result<Response, Problem> {
     answer::<DiskUsage>(&call, &request).await
 }
 

@@ -118,7 +118,7 @@ impl ClientLogin {
     (status = 409, description = "There is no identity provider"),
     (status = 503, description = "The identity provider does not answer"),
 ))]
-pub async fn start(
+pub(crate) async fn start(
     State(state): State<Arc<ServerState>>,
     _: NoParameters,
 ) -> Result<Json<LoginStarted>, Problem> {
@@ -143,7 +143,7 @@ pub async fn start(
     (status = 200, body = LoginPoll),
     (status = 401, description = "The person refused, or the code has expired"),
 ))]
-pub async fn poll(
+pub(crate) async fn poll(
     State(state): State<Arc<ServerState>>,
     JsonBody(session): JsonBody<LoginSession>,
 ) -> Result<Json<LoginPoll>, Problem> {
@@ -169,7 +169,7 @@ pub async fn poll(
     (status = 200, body = Credential),
     (status = 401, description = "Sign in again"),
 ))]
-pub async fn refresh(
+pub(crate) async fn refresh(
     State(state): State<Arc<ServerState>>,
     State(renewals): State<Arc<Renewals>>,
     JsonBody(session): JsonBody<LoginSession>,
@@ -229,7 +229,7 @@ async fn check_not_signed_out(
 /// Recent renewals. Concurrent commands renew the same sign-in, but many providers accept a refresh
 /// token only once, and end the sign-in at its second use.
 #[derive(Default)]
-pub struct Renewals(Mutex<HashMap<Digest, Renewal>>);
+pub(crate) struct Renewals(Mutex<HashMap<Digest, Renewal>>);
 
 struct Renewal {
     begun: Instant,

@@ -48,11 +48,11 @@ const SECOND_NAMES: &[(&str, &str)] = &[
 ];
 
 /// Returns the document without its routes.
-pub fn document() -> utoipa::openapi::OpenApi {
+pub(crate) fn document() -> utoipa::openapi::OpenApi {
     Base::openapi()
 }
 
-pub fn finished(mut document: utoipa::openapi::OpenApi) -> Document {
+pub(crate) fn finished(mut document: utoipa::openapi::OpenApi) -> Document {
     for path in document.paths.paths.values_mut() {
         let PathItem { get, put, post, patch, delete, .. } = path;
         [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
@@ -89,6 +89,6 @@ fn describe_problems(operation: &mut Operation) {
 #[utoipa::path(get, path = "/openapi.json", tag = "operation", responses(
     (status = 200, description = "OpenAPI 3.1", content_type = "application/json"),
 ))]
-pub async fn describe(Extension(Document(bytes)): Extension<Document>) -> Response {
+pub(crate) async fn describe(Extension(Document(bytes)): Extension<Document>) -> Response {
     ([(header::CONTENT_TYPE, "application/json")], bytes).into_response()
 }

@@ -17,7 +17,7 @@ use super::reads::read;
 /// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if no holder
 /// of a part answers.
 #[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
-pub async fn not_indexed_further(
+pub(crate) async fn not_indexed_further(
     call: &Call,
     repository: &CheckedRepository,
     (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),

@@ -34,7 +34,7 @@ const MAX_PREVIEW_DECISIONS: usize = 1_000;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct VersionParameter {
+pub(crate) struct VersionParameter {
     /// The version; 0 for the built-in policies. The newest when missing.
     version: Option<u64>,
 }
@@ -50,7 +50,7 @@ fn builtin() -> Policies {
     (status = 200, body = Policies),
     (status = 404, description = "There is no such version"),
 ))]
-pub async fn show(
+pub(crate) async fn show(
     call: Call,
     Parameters(parameters): Parameters<VersionParameter>,
 ) -> Result<Json<Policies>, Problem> {
@@ -75,7 +75,10 @@ pub async fn show(
 #[utoipa::path(get, path = "/api/v1/policies/versions", tag = "access", operation_id = "list_policy_versions", responses(
     (status = 200, body = PolicyVersionList),
 ))]
-pub async fn versions(call: Call, _: NoParameters) -> Result<Json<PolicyVersionList>, Problem> {
+pub(crate) async fn versions(
+    call: Call,
+    _: NoParameters,
+) -> Result<Json<PolicyVersionList>, Problem> {
     let versions = call.catalog().policy_versions(None, MAX_VERSIONS).await?;
     let versions = versions.into_iter().map(PolicyVersion::from).collect();
     Ok(Json(PolicyVersionList { versions }))
@@ -87,7 +90,7 @@ pub async fn versions(call: Call, _: NoParameters) -> Result<Json<PolicyVersionL
     (status = 400, description = "The policies are invalid; the previous ones stay in force"),
     (status = 409, description = "Another version is the newest, or the policies come from files"),
 ))]
-pub async fn replace(
+pub(crate) async fn replace(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<PolicyRequest>,
@@ -210,7 +213,7 @@ fn may_resolve_sets(call: &Call, policies: &PolicyEvaluator) -> bool {
     (status = 400),
     (status = 404, description = "You find no repository with this id or URL; with the administrator token, also for a name"),
 ))]
-pub async fn check(
+pub(crate) async fn check(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<CheckRequest>,

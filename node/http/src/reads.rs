@@ -48,7 +48,11 @@ const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
 type Here<'a> = dyn Fn() -> BoxFuture<'a, Response> + Sync + 'a;
 
 /// Sends a read of a repository to a node that holds its shard.
-pub async fn to_holder(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
+pub(crate) async fn to_holder(
+    call: Call,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
     if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
@@ -74,7 +78,7 @@ fn is_status(request: &Parts) -> bool {
 ///
 /// # Errors
 /// When no holder has responded.
-pub async fn read<'a>(
+pub(crate) async fn read<'a>(
     Call { state, caller, .. }: &'a Call,
     (id, request): (RepositoryId, &'a Parts),
     here: &'a Here<'a>,

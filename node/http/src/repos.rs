@@ -39,12 +39,12 @@ const DEFAULT_LIMIT: i64 = 100;
 const MAX_LIMIT: u64 = 1000;
 
 /// The response to a change that a job completes later.
-pub type Queued = Result<(StatusCode, Json<Repository>), Problem>;
+pub(crate) type Queued = Result<(StatusCode, Json<Repository>), Problem>;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     /// Only repositories whose name contains this text, in any case.
     name: Option<String>,
     /// Only repositories in this state.
@@ -59,7 +59,7 @@ pub struct ListParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct NotIndexedParameters {
+pub(crate) struct NotIndexedParameters {
     /// If true, lists the changes whose lines are missing from `type:diff` searches, newest first, rather than files.
     history: Option<bool>,
     /// `nextCursor` of the previous page.
@@ -72,17 +72,17 @@ pub struct NotIndexedParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct EventParameters {
+pub(crate) struct EventParameters {
     /// Number of events, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<i64>,
 }
 
-pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
+pub(crate) fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
     Ok(within("limit", limit.unwrap_or(DEFAULT_LIMIT), 1, MAX_LIMIT)? as u32)
 }
 
-pub fn invalid_cursor<E>(_: E) -> Problem {
+pub(crate) fn invalid_cursor<E>(_: E) -> Problem {
     Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
 }
 
@@ -95,7 +95,7 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
     (status = 200, body = RepositoryList),
     (status = 400),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<ListParameters>,
 ) -> Result<Json<RepositoryList>, Problem> {
@@ -131,7 +131,7 @@ pub async fn list(
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
-pub async fn recount_queue_positions(
+pub(crate) async fn recount_queue_positions(
     call: &Call,
     repositories: &mut [aeterna_repo::Repository],
 ) -> Result<(), Problem> {
@@ -144,7 +144,7 @@ pub async fn recount_queue_positions(
 }
 
 /// Loads the readers of a repository that was just added, so that they find it as soon as the response arrives.
-pub async fn load_readers_of_new(call: &Call, id: RepositoryId) -> Result<(), Problem> {
+pub(crate) async fn load_readers_of_new(call: &Call, id: RepositoryId) -> Result<(), Problem> {
     if call.state.access.is_on() {
         call.forges.wait_until_listed(id).await?;
         call.state.access.refresh_readers().await?;
@@ -162,7 +162,7 @@ pub async fn load_readers_of_new(call: &Call, id: RepositoryId) -> Result<(), Pr
     (status = 422, description = "The URL has no readable git repository"),
     ForwardingErrors,
 ))]
-pub async fn add(
+pub(crate) async fn add(
     call: Call,
     _: NoParameters,
     new: Option<Extension<NewId>>,
@@ -218,7 +218,7 @@ async fn warn_of_visitors(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
+pub(crate) async fn show(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     shown_one(&call, repository.into_inner()).await
 }
@@ -233,7 +233,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<Repository>, Probl
     (status = 409, description = "Another repository has the name, or a connected forge determines the name"),
     ForwardingErrors,
 ))]
-pub async fn change(
+pub(crate) async fn change(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<ChangeRequest>,
@@ -315,7 +315,10 @@ fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges)
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<(StatusCode, HeaderMap), Problem> {
+pub(crate) async fn remove(
+    call: Call,
+    _: NoParameters,
+) -> Result<(StatusCode, HeaderMap), Problem> {
     call.count_usage("repoRemove");
     let excluded = match NamedRepository::find(&call, Action::RemoveRepository).await? {
         NamedRepository::Visible(repository) => {
@@ -342,7 +345,7 @@ pub async fn remove(call: Call, _: NoParameters) -> Result<(StatusCode, HeaderMa
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn sync(call: Call, _: NoParameters) -> Queued {
+pub(crate) async fn sync(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoSync");
     let repository = call.repository().await?;
     repository.sync().await?;
@@ -357,7 +360,7 @@ pub async fn sync(call: Call, _: NoParameters) -> Queued {
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn reindex(call: Call, _: NoParameters) -> Queued {
+pub(crate) async fn reindex(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoReindex");
     let repository = call.repository().await?;
     repository.reindex().await?;
@@ -365,7 +368,7 @@ pub async fn reindex(call: Call, _: NoParameters) -> Queued {
 }
 
 /// Returns the repository with the job that was just queued.
-pub async fn queued(call: &Call, repository: &CheckedRepository) -> Queued {
+pub(crate) async fn queued(call: &Call, repository: &CheckedRepository) -> Queued {
     let repository = repository.get().await?;
     Ok((StatusCode::ACCEPTED, shown_one(call, repository).await?))
 }
@@ -377,7 +380,7 @@ pub async fn queued(call: &Call, repository: &CheckedRepository) -> Queued {
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn not_indexed(
+pub(crate) async fn not_indexed(
     call: Call,
     Parameters(parameters): Parameters<NotIndexedParameters>,
 ) -> Result<Json<NotIndexedList>, Problem> {
@@ -402,7 +405,7 @@ pub async fn not_indexed(
     (status = 200, body = EventList),
     (status = 404),
 ))]
-pub async fn events(
+pub(crate) async fn events(
     call: Call,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<EventList>, Problem> {

@@ -27,7 +27,7 @@ use super::repos::{invalid_cursor, limit_of, load_readers_of_new, recount_queue_
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct RequestParameters {
+pub(crate) struct RequestParameters {
     /// Only requests in this state: `pending`, `approved`, `rejected` or `cancelled`.
     state: Option<String>,
     /// Only the caller's own requests.
@@ -101,7 +101,7 @@ async fn answer(call: &Call, request: Stored) -> Result<Json<RepositoryRequest>,
     (status = 200, body = RequestList),
     (status = 400),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<RequestParameters>,
 ) -> Result<Json<RequestList>, Problem> {
@@ -144,7 +144,7 @@ pub async fn list(
     (status = 409, description = "Someone else has requested the repository, or the caller has too many pending requests"),
     (status = 422, description = "There is no git repository at this path"),
 ))]
-pub async fn create(
+pub(crate) async fn create(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<CreateRequest>,
@@ -204,7 +204,7 @@ fn url_problem(call: &Call, error: ManagerError) -> Problem {
     (status = 200, body = RepositoryRequest),
     (status = 404),
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryRequest>, Problem> {
+pub(crate) async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryRequest>, Problem> {
     let request = visible(&call).await?;
     answer(&call, request).await
 }
@@ -255,7 +255,7 @@ async fn decide(
     (status = 422, description = "The request is approved, but its URL has no readable git repository"),
     ForwardingErrors,
 ))]
-pub async fn approve(
+pub(crate) async fn approve(
     call: Call,
     _: NoParameters,
     new: Option<Extension<NewId>>,
@@ -337,7 +337,7 @@ fn not_added(error: ManagerError) -> Problem {
     (status = 404),
     (status = 409, description = "Another decision was made"),
 ))]
-pub async fn reject(
+pub(crate) async fn reject(
     call: Call,
     _: NoParameters,
     body: Option<JsonBody<DecisionRequest>>,
@@ -354,7 +354,7 @@ pub async fn reject(
     (status = 404),
     (status = 409, description = "Another decision was made"),
 ))]
-pub async fn cancel(
+pub(crate) async fn cancel(
     call: Call,
     _: NoParameters,
     body: Option<JsonBody<DecisionRequest>>,

@@ -22,7 +22,7 @@ use super::call::{Call, NoParameters};
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct SaveParameters {
+pub(crate) struct SaveParameters {
     /// Replace an item that has this name; default true.
     replace: Option<bool>,
 }
@@ -51,7 +51,10 @@ fn status(is_new: bool) -> StatusCode {
 
 /// Lists the repository sets that the caller can use.
 #[utoipa::path(get, path = "/api/v1/sets", tag = "saved", responses((status = 200, body = RepositorySets)))]
-pub async fn list_sets(call: Call, _: NoParameters) -> Result<Json<RepositorySets>, Problem> {
+pub(crate) async fn list_sets(
+    call: Call,
+    _: NoParameters,
+) -> Result<Json<RepositorySets>, Problem> {
     let sets = sets(&call).list().await?.into_iter().map(set_of).collect();
     let default = call.catalog().default_set(&call.caller.tenant, &call.caller.principal);
     Ok(Json(RepositorySets { sets, default_set: default.await? }))
@@ -64,7 +67,7 @@ pub async fn list_sets(call: Call, _: NoParameters) -> Result<Json<RepositorySet
     (status = 404, description = "The set does not exist, or is not shared with the caller"),
     (status = 409, description = "Several shared sets have this name"),
 ))]
-pub async fn show_set(call: Call, _: NoParameters) -> Result<Json<RepositorySet>, Problem> {
+pub(crate) async fn show_set(call: Call, _: NoParameters) -> Result<Json<RepositorySet>, Problem> {
     Ok(Json(set_of(sets(&call).find(&call.subject).await?)))
 }
 
@@ -77,7 +80,7 @@ pub async fn show_set(call: Call, _: NoParameters) -> Result<Json<RepositorySet>
     (status = 403, description = "The set has another owner, or a policy names it"),
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
-pub async fn save_set(
+pub(crate) async fn save_set(
     call: Call,
     Parameters(SaveParameters { replace }): Parameters<SaveParameters>,
     JsonBody(request): JsonBody<SetRequest>,
@@ -98,7 +101,7 @@ pub async fn save_set(
     (status = 403, description = "The set has another owner, or a policy names it"),
     (status = 404),
 ))]
-pub async fn delete_set(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn delete_set(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     sets(&call).delete(&call.subject).await.map(|()| StatusCode::NO_CONTENT)
 }
 
@@ -107,7 +110,7 @@ pub async fn delete_set(call: Call, _: NoParameters) -> Result<StatusCode, Probl
     (status = 200, body = DefaultSet),
     (status = 404, description = "The set does not exist, or is not shared with the caller"),
 ))]
-pub async fn choose_default_set(
+pub(crate) async fn choose_default_set(
     call: Call,
     _: NoParameters,
     JsonBody(DefaultSet { name }): JsonBody<DefaultSet>,
@@ -117,7 +120,7 @@ pub async fn choose_default_set(
 
 /// Lists the saved searches that the caller can use.
 #[utoipa::path(get, path = "/api/v1/saved-searches", tag = "saved", responses((status = 200, body = SavedSearches)))]
-pub async fn list_saved_searches(
+pub(crate) async fn list_saved_searches(
     call: Call,
     _: NoParameters,
 ) -> Result<Json<SavedSearches>, Problem> {
@@ -132,7 +135,10 @@ pub async fn list_saved_searches(
     (status = 404, description = "The search does not exist, or is not shared with the caller"),
     (status = 409, description = "Several shared searches have this name"),
 ))]
-pub async fn show_saved_search(call: Call, _: NoParameters) -> Result<Json<SavedSearch>, Problem> {
+pub(crate) async fn show_saved_search(
+    call: Call,
+    _: NoParameters,
+) -> Result<Json<SavedSearch>, Problem> {
     Ok(Json(search_of(searches(&call).find(&call.subject).await?)))
 }
 
@@ -145,7 +151,7 @@ pub async fn show_saved_search(call: Call, _: NoParameters) -> Result<Json<Saved
     (status = 403, description = "The search has another owner"),
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
-pub async fn save_search(
+pub(crate) async fn save_search(
     call: Call,
     Parameters(SaveParameters { replace }): Parameters<SaveParameters>,
     JsonBody(request): JsonBody<SavedSearchRequest>,
@@ -176,6 +182,9 @@ pub async fn save_search(
     (status = 403, description = "The search has another owner"),
     (status = 404),
 ))]
-pub async fn delete_saved_search(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn delete_saved_search(
+    call: Call,
+    _: NoParameters,
+) -> Result<StatusCode, Problem> {
     searches(&call).delete(&call.subject).await.map(|()| StatusCode::NO_CONTENT)
 }

@@ -29,7 +29,7 @@ const MAX_ROOT_BYTES: usize = 1024;
 
 /// One permit for each SCIP index that may be converted.
 #[derive(Clone)]
-pub struct UploadSlots(Arc<Semaphore>);
+pub(crate) struct UploadSlots(Arc<Semaphore>);
 
 impl Default for UploadSlots {
     fn default() -> Self {
@@ -39,7 +39,7 @@ impl Default for UploadSlots {
 
 impl UploadSlots {
     /// Waits for a slot, for clients that repeat a request only after a server error.
-    pub async fn wait(self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub(crate) async fn wait(self) -> Result<OwnedSemaphorePermit, Problem> {
         let permit = tokio::time::timeout(SLOT_WAIT, self.0.acquire_owned()).await;
         permit.ok().and_then(Result::ok).ok_or_else(|| busy(StatusCode::SERVICE_UNAVAILABLE))
     }
@@ -48,7 +48,7 @@ impl UploadSlots {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct UploadParameters {
+pub(crate) struct UploadParameters {
     /// The commit that the indexer has read, or a branch or tag at that commit.
     commit: String,
     /// The folder in which the indexer ran; the repository's root when missing.
@@ -70,7 +70,7 @@ pub struct UploadParameters {
     (status = 422, description = "No file of the index matches the commit"),
     ForwardingErrors,
 ))]
-pub async fn upload(
+pub(crate) async fn upload(
     call: Call,
     State(slots): State<UploadSlots>,
     Parameters(UploadParameters { commit, root }): Parameters<UploadParameters>,
@@ -89,7 +89,7 @@ fn busy(status: StatusCode) -> Problem {
 }
 
 /// `advice` says what to do about a body that is too large.
-pub async fn read_body(request: Request, advice: &str) -> Result<Bytes, Problem> {
+pub(crate) async fn read_body(request: Request, advice: &str) -> Result<Bytes, Problem> {
     Bytes::from_request(request, &()).await.map_err(|rejection| {
         let most = MAX_UPLOAD_BYTES >> 20;
         let reason = match rejection.status() {
@@ -101,7 +101,7 @@ pub async fn read_body(request: Request, advice: &str) -> Result<Bytes, Problem>
 }
 
 /// The commit and the folder that an index describes.
-pub struct Target {
+pub(crate) struct Target {
     commit: String,
     root: String,
     /// Replaces the name of the indexer in the index.
@@ -109,7 +109,7 @@ pub struct Target {
 }
 
 impl Target {
-    pub fn new(
+    pub(crate) fn new(
         commit: String,
         root: Option<&str>,
         indexer: Option<String>,
@@ -123,7 +123,7 @@ impl Target {
 }
 
 /// Converts and stores the index in the parts of a body.
-pub async fn store(
+pub(crate) async fn store(
     repository: &CheckedRepository,
     Target { commit, root, indexer }: Target,
     parts: Vec<impl AsRef<[u8]> + Send + 'static>,
@@ -189,7 +189,7 @@ fn problem_of(error: BuildError) -> Problem {
     (status = 200, body = ScipUploads),
     (status = 404),
 ))]
-pub async fn list(call: Call) -> Result<Json<ScipUploads>, Problem> {
+pub(crate) async fn list(call: Call) -> Result<Json<ScipUploads>, Problem> {
     let repository = call.repository().await?;
     let uploads = repository.scip_uploads().await?.into_iter().map(Into::into).collect();
     Ok(Json(ScipUploads { uploads }))
@@ -203,7 +203,7 @@ pub async fn list(call: Call) -> Result<Json<ScipUploads>, Problem> {
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn remove(
+pub(crate) async fn remove(
     call: Call,
     Path((_, upload)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {

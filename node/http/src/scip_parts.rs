@@ -24,16 +24,16 @@ const MAX_BYTES: usize = 384 << 20;
 const MAX_AGE: Duration = Duration::from_secs(15 * 60);
 
 /// A repository, and the number of an upload to it.
-pub type Key = (RepositoryId, u64);
+pub(crate) type Key = (RepositoryId, u64);
 
 /// Returns a random number that is not 0 and that JSON parsers read exactly.
-pub fn upload_number() -> u64 {
+pub(crate) fn upload_number() -> u64 {
     (Uuid::now_v7().as_u64_pair().1 & u64::from(u32::MAX)) + 1
 }
 
 /// A part counts towards [`MAX_BYTES`] until its last copy is dropped.
 #[derive(Clone)]
-pub struct Part {
+pub(crate) struct Part {
     body: Bytes,
     _memory: Arc<OwnedSemaphorePermit>,
 }
@@ -50,7 +50,7 @@ struct Upload {
 }
 
 #[derive(Clone)]
-pub struct PartialUploads {
+pub(crate) struct PartialUploads {
     uploads: Arc<Mutex<HashMap<Key, Upload>>>,
     /// One permit for each byte.
     memory: Arc<Semaphore>,
@@ -64,7 +64,7 @@ impl Default for PartialUploads {
 
 impl PartialUploads {
     /// Starts an upload with this many parts, and returns its number.
-    pub fn start(&self, repository: RepositoryId, parts: usize) -> Result<u64, Problem> {
+    pub(crate) fn start(&self, repository: RepositoryId, parts: usize) -> Result<u64, Problem> {
         if !(1..=MAX_PARTS).contains(&parts) {
             let detail = format!("`numParts` must be from 1 to {MAX_PARTS}");
             return Err(Problem::parameter("numParts", detail));
@@ -84,7 +84,7 @@ impl PartialUploads {
     }
 
     /// Adds or replaces a part. An upload that becomes too large is dropped.
-    pub fn add(&self, key: Key, index: usize, body: Bytes) -> Result<(), Problem> {
+    pub(crate) fn add(&self, key: Key, index: usize, body: Bytes) -> Result<(), Problem> {
         let mut uploads = self.uploads.lock();
         let parts = &mut uploads.get_mut(&key).ok_or_else(unknown)?.parts;
         if index >= parts.len() {
@@ -108,7 +108,7 @@ impl PartialUploads {
     }
 
     /// Returns all parts of an upload in order.
-    pub fn parts(&self, key: Key) -> Result<Vec<Part>, Problem> {
+    pub(crate) fn parts(&self, key: Key) -> Result<Vec<Part>, Problem> {
         let uploads = self.uploads.lock();
         let parts = uploads.get(&key).ok_or_else(unknown)?.parts.iter().enumerate();
         let missing =
@@ -116,7 +116,7 @@ impl PartialUploads {
         parts.map(|(index, part)| part.clone().ok_or_else(|| missing(index))).collect()
     }
 
-    pub fn remove(&self, key: Key) {
+    pub(crate) fn remove(&self, key: Key) {
         if let Some(upload) = self.uploads.lock().remove(&key) {
             upload.expiry.abort();
         }

@@ -26,7 +26,7 @@ const SIZE_ADVICE: &str = "send it in parts, with `-max-payload-size 48`";
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase")]
 #[into_params(parameter_in = Query)]
-pub struct SrcParameters {
+pub(crate) struct SrcParameters {
     /// Name of the repository, with or without its host.
     repository: String,
     /// The commit that the indexer has read.
@@ -67,7 +67,7 @@ struct SrcUploaded {
     (status = 422, description = "No file of the index matches the commit"),
     ForwardingErrors,
 ))]
-pub async fn upload(
+pub(crate) async fn upload(
     call: Call,
     State(slots): State<UploadSlots>,
     State(partial): State<PartialUploads>,
@@ -91,7 +91,7 @@ pub async fn upload(
     (status = 200, description = "The answers and errors are those of `/.api/scip/upload`", body = SrcUploaded),
     ForwardingErrors,
 ))]
-pub async fn upload_at_former_route(
+pub(crate) async fn upload_at_former_route(
     call: Call,
     slots: State<UploadSlots>,
     partial: State<PartialUploads>,

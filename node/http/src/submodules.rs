@@ -27,7 +27,7 @@ const NOT_PERMITTED: &str =
     (status = 422, description = "`.gitmodules` is too large"),
     ForwardingErrors,
 ))]
-pub async fn submodules(
+pub(crate) async fn submodules(
     call: Call,
     Parameters(parameters): Parameters<RevisionParameters>,
 ) -> Result<Json<SubmoduleList>, Problem> {
@@ -68,7 +68,7 @@ pub async fn submodules(
     (status = 409, description = "The repository is archived"),
     ForwardingErrors,
 ))]
-pub async fn pin_commits(
+pub(crate) async fn pin_commits(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<PinnedCommits>,

@@ -33,7 +33,7 @@ const MAX_REPOSITORIES: usize = 200;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct TokenParameters {
+pub(crate) struct TokenParameters {
     /// List the tokens of the whole tenant, which needs the action `ManageTokens`. Default: only
     /// the caller's.
     all: Option<bool>,
@@ -49,7 +49,7 @@ pub struct TokenParameters {
     (status = 200, body = Me),
     (status = 401, description = "The caller is not signed in"),
 ))]
-pub async fn me(call: Call, _: NoParameters) -> Json<Me> {
+pub(crate) async fn me(call: Call, _: NoParameters) -> Json<Me> {
     Json(Me::from(&*call.caller))
 }
 
@@ -59,7 +59,7 @@ pub async fn me(call: Call, _: NoParameters) -> Json<Me> {
     (status = 400),
     (status = 403, description = "The caller may not list these tokens"),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<TokenParameters>,
 ) -> Result<Json<TokenList>, Problem> {
@@ -100,7 +100,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
     (status = 400),
     (status = 403, description = "The token would have permissions that the caller may not grant"),
 ))]
-pub async fn create(
+pub(crate) async fn create(
     call: Call,
     _: NoParameters,
     JsonBody(mut request): JsonBody<TokenRequest>,
@@ -234,7 +234,7 @@ async fn expiry_of_parent(call: &Call, id: Uuid) -> Result<Option<OffsetDateTime
     }
 }
 
-pub fn expiry_after(
+pub(crate) fn expiry_after(
     now: OffsetDateTime,
     days: Option<u32>,
 ) -> Result<Option<OffsetDateTime>, Problem> {
@@ -291,7 +291,7 @@ fn exceeds_caller(caller: &Actor, new: &NewToken) -> bool {
     (status = 204, description = "The token was revoked"),
     (status = 404, description = "The caller has no such token"),
 ))]
-pub async fn revoke(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn revoke(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     let (caller, id) = (&call.caller, id_of(&call.subject)?);
     let not_found = || {
         let detail = "you have no token with this id; `aeterna token list` shows your tokens";
@@ -315,7 +315,7 @@ pub async fn revoke(call: Call, _: NoParameters) -> Result<StatusCode, Problem> 
     (status = 400),
     (status = 403, description = "The caller may not manage this tenant's tokens"),
 ))]
-pub async fn sign_out(
+pub(crate) async fn sign_out(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<SignOutRequest>,

@@ -14,7 +14,7 @@ const MAX_BYTES: u64 = 64 << 20;
 
 /// Reads the file of each result on behalf of the caller; results for repositories and commits have no file. `bytes` is
 /// the running total for the response.
-pub async fn contents(
+pub(crate) async fn contents(
     api: &InProcess,
     results: &[SearchResult],
     bytes: &mut u64,

@@ -3,7 +3,7 @@
 //! Queries are translated to this server's language. If that is impossible, the response is an
 //! alert, and nothing is searched.
 
-pub mod graphql;
+pub(crate) mod graphql;
 mod parse;
 mod qualifiers;
 mod scan;
@@ -53,7 +53,7 @@ const REFUSED: &str = "Unable To Process Query";
 /// Sourcegraph's other parameters only tune its engine, and are ignored.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub struct StreamParameters {
+pub(crate) struct StreamParameters {
     /// The query, in Sourcegraph's language.
     q: String,
     /// Version of the language: `V1` takes patterns for regular expressions, `V2` for text, `V3` for text or, between
@@ -91,7 +91,7 @@ impl StreamParameters {
 #[utoipa::path(get, path = "/.api/search/stream", tag = "sourcegraph", params(StreamParameters), responses(
     (status = 200, description = "Server-sent events; the data of `matches` is a list", body = Found, content_type = "text/event-stream"),
 ))]
-pub async fn sourcegraph_stream(
+pub(crate) async fn sourcegraph_stream(
     by: Requester,
     Parameters(parameters): Parameters<StreamParameters>,
 ) -> Response {

@@ -10,7 +10,7 @@ use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{Query, RepositoryNames, Tree};
 
 /// Lists of repositories that the server has found do not count towards the limit on the length of a query.
-pub fn request(
+pub(crate) fn request(
     state: &ServerState,
     caller: &Actor,
     mut tree: Tree,
@@ -41,7 +41,7 @@ fn clear_lists(node: &mut Node) {
 /// Asserts that a node is searched like the query `expected`.
 #[cfg(test)]
 #[track_caller]
-pub fn assert_means(node: Node, expected: &str) {
+pub(crate) fn assert_means(node: Node, expected: &str) {
     let meaning = |query: &Query| {
         let tree = query.tree().unwrap_or_else(|error| panic!("{query}: {error}"));
         assert!(!tree.is_literal(), "{query}: {:?}", tree.alerts);

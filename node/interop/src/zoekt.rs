@@ -1,13 +1,13 @@
 //! The API of Zoekt's webserver: `POST /api/search`, `POST /api/list`, `/print` and its gRPC
 //! service.
 
-pub mod grpc;
-pub mod list;
+pub(crate) mod grpc;
+pub(crate) mod list;
 mod message;
 mod parse;
-pub mod print;
-pub mod query;
-pub mod regex;
+pub(crate) mod print;
+pub(crate) mod query;
+pub(crate) mod regex;
 mod stream;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ const LISTED_AT_ONCE: u32 = 1000;
     (status = 400, body = ZoektError),
     (status = 429, body = ZoektError),
 ))]
-pub async fn zoekt_search(
+pub(crate) async fn zoekt_search(
     by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     body: Result<Bytes, BytesRejection>,
@@ -66,7 +66,7 @@ pub async fn zoekt_search(
 }
 
 /// The caller of a request, with the server that it searches.
-pub struct Requester {
+pub(crate) struct Requester {
     pub state: Arc<ServerState>,
     pub caller: Arc<Actor>,
 }
@@ -139,14 +139,14 @@ async fn answer(
 
 /// What the response to a translated query lacks: the items that the `type:repo` sub-searches skipped, and the alerts
 /// of the translation.
-pub struct Missing {
+pub(crate) struct Missing {
     skipped: Vec<Gap>,
     is_complete: bool,
     pub alerts: Vec<Alert>,
 }
 
 impl Missing {
-    pub fn add_to(mut self, response: &mut SearchOutcome) {
+    pub(crate) fn add_to(mut self, response: &mut SearchOutcome) {
         response.complete &= self.is_complete;
         self.skipped.retain(|skipped| !response.skipped.contains(skipped));
         response.skipped.extend(self.skipped);
@@ -199,7 +199,10 @@ async fn urls_of(
 }
 
 /// Replaces each `type:repo` term by the repositories that it finds.
-pub async fn replace_repositories(by: &Requester, query: &mut Query) -> Result<Missing, Problem> {
+pub(crate) async fn replace_repositories(
+    by: &Requester,
+    query: &mut Query,
+) -> Result<Missing, Problem> {
     let mut missing = Missing { skipped: Vec::new(), is_complete: true, alerts: Vec::new() };
     for _ in 0..MAX_REPOSITORY_SEARCHES {
         let Some(part) = query.find_repositories() else { break };
@@ -216,7 +219,7 @@ pub async fn replace_repositories(by: &Requester, query: &mut Query) -> Result<M
     Ok(missing)
 }
 
-pub fn refused(detail: impl Into<String>) -> Problem {
+pub(crate) fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
@@ -237,7 +240,7 @@ async fn matching_repositories(
     collected(by, zoekt_request(by, tree)?.with_chunks(false)).await
 }
 
-pub async fn collected(
+pub(crate) async fn collected(
     by: &Requester,
     request: Request,
 ) -> Result<(Vec<SearchResult>, SearchOutcome), Problem> {

@@ -5,12 +5,12 @@ use std::collections::HashSet;
 use super::api::Failure;
 use super::cursor::{Cursor, Digest, outdated};
 
-pub const DEFAULT_TOKENS: u64 = 4_000;
-pub const MIN_TOKENS: u64 = 400;
+pub(crate) const DEFAULT_TOKENS: u64 = 4_000;
+pub(crate) const MIN_TOKENS: u64 = 400;
 /// Clients truncate much longer answers.
-pub const MAX_TOKENS: u64 = 20_000;
+pub(crate) const MAX_TOKENS: u64 = 20_000;
 /// A token of code is three to four bytes long, depending on the tokenizer.
-pub const BYTES_PER_TOKEN: usize = 3;
+pub(crate) const BYTES_PER_TOKEN: usize = 3;
 
 /// Bytes reserved for the closing sentence of a truncated answer.
 const ENDING_BYTES: usize = 200;
@@ -20,14 +20,14 @@ const INCOMPLETE: &str = "incomplete: ";
 
 /// The rows of a file or folder, below a title such as `owner/name:path`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Group<R> {
+pub(crate) struct Group<R> {
     pub title: String,
     pub rows: R,
 }
 
 /// A line of output in a [`Group`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
+pub(crate) struct Row {
     /// Number of the line in its file. A line is shown only once, even if it belongs to several results.
     pub line: Option<u32>,
     pub text: String,
@@ -36,17 +36,17 @@ pub struct Row {
 }
 
 impl Row {
-    pub fn plain(text: String) -> Self {
+    pub(crate) fn plain(text: String) -> Self {
         Self { line: None, text, scope: None }
     }
 
-    pub fn numbered(line: u32, text: String) -> Self {
+    pub(crate) fn numbered(line: u32, text: String) -> Self {
         Self { line: Some(line), text, scope: None }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// Whether the agent has left the size open, so that a broad search may be shortened.
     pub may_be_brief: bool,
     /// The cursor from the previous answer, if this one continues it.
@@ -61,7 +61,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    pub fn new(tokens: u64) -> Self {
+    pub(crate) fn new(tokens: u64) -> Self {
         let tokens = usize::try_from(tokens).unwrap_or(usize::MAX);
         let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING_BYTES);
         Self {
@@ -77,14 +77,14 @@ impl Answer {
     }
 
     /// Returns the position at which the answer starts. Fails if the cursor is for another version of the content.
-    pub fn start(&self, version: Digest) -> Result<Cursor, Failure> {
+    pub(crate) fn start(&self, version: Digest) -> Result<Cursor, Failure> {
         let digest = version.short();
         let from = self.from.unwrap_or(Cursor { digest, ..Cursor::default() });
         if from.digest == digest { Ok(from) } else { Err(outdated()) }
     }
 
     /// Adds a line above the results that says which files they are from. Unlike a note, it is never truncated.
-    pub fn preface(&mut self, line: Option<String>) {
+    pub(crate) fn preface(&mut self, line: Option<String>) {
         let Some(line) = line else { return };
         self.limit = self.limit.saturating_sub(line.len() + 1);
         self.preface.push_str(&line);
@@ -93,7 +93,7 @@ impl Answer {
 
     /// Adds a group without its first `skipped` rows. Returns the index of the first row that does not fit, or `None`
     /// if all fit. The first row of an answer is always accepted.
-    pub fn add(
+    pub(crate) fn add(
         &mut self,
         group: Group<impl IntoIterator<Item = Row>>,
         skipped: usize,
@@ -134,11 +134,11 @@ impl Answer {
     }
 
     /// Starts a new section of the answer. Returns whether its heading fits.
-    pub fn heading(&mut self, title: String) -> bool {
+    pub(crate) fn heading(&mut self, title: String) -> bool {
         self.add(Group { title, rows: Vec::<Row>::new() }, 0).is_none()
     }
 
-    pub fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.text.len()
     }
 
@@ -153,14 +153,14 @@ impl Answer {
     }
 
     /// Adds a note to the end of the answer, unless it is there already.
-    pub fn note(&mut self, note: String) {
+    pub(crate) fn note(&mut self, note: String) {
         if !self.notes.contains(&note) {
             self.notes.push(note);
         }
     }
 
     /// Adds a note right after the gaps, so that it is truncated last.
-    pub fn warning(&mut self, note: String) {
+    pub(crate) fn warning(&mut self, note: String) {
         if !self.notes.contains(&note) {
             let gaps = self.notes.iter().take_while(|note| note.starts_with(INCOMPLETE)).count();
             self.notes.insert(gaps, note);
@@ -168,19 +168,19 @@ impl Answer {
     }
 
     /// Notes why results may be missing. Such notes come first, so that truncation cannot remove them all.
-    pub fn gap(&mut self, reason: String) {
+    pub(crate) fn gap(&mut self, reason: String) {
         let note = format!("{INCOMPLETE}{reason}");
         if !self.notes.contains(&note) {
             self.notes.insert(0, note);
         }
     }
 
-    pub fn whole(self) -> String {
+    pub(crate) fn whole(self) -> String {
         self.finish("")
     }
 
     /// Returns the text of a truncated answer. `shown` says how many of the results it contains.
-    pub fn cut(self, shown: &str, next: Cursor) -> String {
+    pub(crate) fn cut(self, shown: &str, next: Cursor) -> String {
         self.finish(&format!("{shown}. For the rest, repeat the call with cursor {next}\n"))
     }
 

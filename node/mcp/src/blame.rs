@@ -16,7 +16,7 @@ use super::rows::pieces;
 /// Maximum number of rows of the message that follows lines with a single commit.
 const MAX_MESSAGE_ROWS: usize = 20;
 
-pub async fn blame(
+pub(crate) async fn blame(
     api: &impl Api,
     location: Location,
     lines: Option<&str>,
@@ -60,7 +60,7 @@ pub async fn blame(
 }
 
 /// Returns the start of a message without its subject.
-pub fn body(text: &str) -> Vec<Row> {
+pub(crate) fn body(text: &str) -> Vec<Row> {
     let mut rows = Vec::from_iter(message(text.split_once("\n\n").map_or("", |(_, body)| body)));
     if rows.len() > MAX_MESSAGE_ROWS {
         rows.truncate(MAX_MESSAGE_ROWS);

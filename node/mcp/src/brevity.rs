@@ -10,7 +10,7 @@ use super::results::Results;
 /// Up to this many matching lines are always shown.
 const ALWAYS_SHOWN: u64 = 20;
 /// Up to this many matching lines fit into an answer of the default size.
-pub const FEW_LINES: u64 = 100;
+pub(crate) const FEW_LINES: u64 = 100;
 /// A preview starts no further file after this many bytes.
 const PREVIEW_BYTES: usize = 1_000;
 /// Numbers of matching lines that are shown of a file in a preview, and of a secondary file.
@@ -18,7 +18,7 @@ const PREVIEW_MATCHES: usize = 3;
 const SECONDARY_MATCHES: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Brevity {
+pub(crate) enum Brevity {
     Full,
     /// Only the best files are shown, and all but the first are shortened.
     Preview,
@@ -27,7 +27,7 @@ pub enum Brevity {
 }
 
 impl Brevity {
-    pub fn of(results: &Results) -> Self {
+    pub(crate) fn of(results: &Results) -> Self {
         match results.lines {
             _ if !lists_files(&results.query) => Self::Full,
             Some(..=ALWAYS_SHOWN) => Self::Full,
@@ -40,7 +40,7 @@ impl Brevity {
     }
 
     /// Returns the number of matching lines to show of a file, or `None` for the usual number.
-    pub fn cap(self, is_first: bool, is_secondary: bool) -> Option<usize> {
+    pub(crate) fn cap(self, is_first: bool, is_secondary: bool) -> Option<usize> {
         match self {
             Self::Full => None,
             _ if is_secondary => Some(SECONDARY_MATCHES),
@@ -50,13 +50,13 @@ impl Brevity {
         }
     }
 
-    pub fn ends_at(self, bytes: usize) -> bool {
+    pub(crate) fn ends_at(self, bytes: usize) -> bool {
         matches!(self, Self::Preview | Self::Keywords) && bytes > PREVIEW_BYTES
     }
 }
 
 /// Whether a file is a project's own code. Other files are secondary if they rank below such a file.
-pub fn is_primary(path: &str) -> bool {
+pub(crate) fn is_primary(path: &str) -> bool {
     let path = path.as_bytes();
     !(is_test(path) || is_documentation(path) || is_example(path) || is_vendored(path))
 }

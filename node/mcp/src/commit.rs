@@ -27,7 +27,7 @@ const TOKENS_PER_COMMIT: u64 = 150;
 const LAST_COMMIT: &str = "HEAD~0";
 
 /// Returns the base and the revision. The argument `revision` may name both, as in `v1..v2`.
-pub fn revisions(arguments: &Arguments) -> (Option<&str>, Option<&str>) {
+pub(crate) fn revisions(arguments: &Arguments) -> (Option<&str>, Option<&str>) {
     let (base, revision) = match (arguments.text("base"), arguments.text("revision")) {
         (None, Some(text)) => match text.split_once("...").or_else(|| text.split_once("..")) {
             Some((base, revision)) => (Some(base), Some(revision)),
@@ -47,7 +47,7 @@ fn as_in_git(revision: &str) -> &str {
 }
 
 /// Returns `ID DAY AUTHOR: SUBJECT`.
-pub fn summary(commit: &Commit) -> String {
+pub(crate) fn summary(commit: &Commit) -> String {
     let (id, author) = (short_commit(&commit.id), name_of(&commit.author));
     short_line(&format!("{id} {} {author}: {}", day(&commit.committed_at), commit.summary))
 }
@@ -81,7 +81,7 @@ impl Sides<'_> {
     }
 }
 
-pub async fn commit(
+pub(crate) async fn commit(
     api: &impl Api,
     Location { repository, path, .. }: Location,
     arguments: &Arguments,
@@ -146,7 +146,7 @@ async fn of_commit<'a>(
 }
 
 /// Returns the lines of a commit's message that are not blank.
-pub fn message(text: &str) -> impl Iterator<Item = Row> {
+pub(crate) fn message(text: &str) -> impl Iterator<Item = Row> {
     text.lines().filter(|line| !line.trim().is_empty()).map(short_line).map(Row::plain)
 }
 

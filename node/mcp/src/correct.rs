@@ -25,7 +25,7 @@ const STALE: &str = "stale";
 
 /// Returns the first page of a query. If that page is empty, returns the first page of the first correction with
 /// results.
-pub async fn first_page(
+pub(crate) async fn first_page(
     api: &impl Api,
     typed: &Query,
     content: Content,
@@ -89,7 +89,11 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
 }
 
 /// Adds a page's alerts to the answer as notes. A suggested query is included only if it has results.
-pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Result<(), Failure> {
+pub(crate) async fn note_alerts(
+    api: &impl Api,
+    page: &Page,
+    answer: &mut Answer,
+) -> Result<(), Failure> {
     // If pasted code has results, the agent needs no advice on quoting it.
     let is_empty = page.is_empty() && page.found.related.is_empty();
     let is_needed = |alert: &&SearchNotice| {
@@ -110,7 +114,7 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
     Ok(())
 }
 
-pub fn note_alert(code: &str, note: String, answer: &mut Answer) {
+pub(crate) fn note_alert(code: &str, note: String, answer: &mut Answer) {
     match code {
         CHANGES_OMITTED => answer.gap(note),
         STALE => answer.warning(format!("{STALE}: {note}")),

@@ -14,7 +14,7 @@ use super::tools::Arguments;
 /// Maximum number of requests for one trend. Each request counts further repositories for about two seconds.
 const MAX_REQUESTS: usize = 15;
 
-pub async fn count(
+pub(crate) async fn count(
     api: &impl Api,
     arguments: &Arguments,
     mut answer: Answer,

@@ -17,7 +17,7 @@ const ONE_FILE: &str = "f";
 const BRIEF: &str = "b";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Cursor {
+pub(crate) struct Cursor {
     pub results: usize,
     /// Number of rows to skip in the next result.
     pub rows: usize,
@@ -58,7 +58,7 @@ impl FromStr for Cursor {
     }
 }
 
-pub fn outdated() -> Failure {
+pub(crate) fn outdated() -> Failure {
     Failure(
         "the results have changed since this cursor was made, or the other arguments are not the same: \
          repeat the call without `cursor`"
@@ -68,16 +68,16 @@ pub fn outdated() -> Failure {
 
 /// A running hash of a request and its results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Digest(u64);
+pub(crate) struct Digest(u64);
 
 impl Digest {
-    pub fn with(self, texts: &[&str]) -> Self {
+    pub(crate) fn with(self, texts: &[&str]) -> Self {
         let add = |hash: u64, text: &&str| xxh3_64_with_seed(text.as_bytes(), hash.rotate_left(1));
         Self(texts.iter().fold(self.0, add))
     }
 
     /// Returns the bits that a cursor stores.
-    pub fn short(self) -> u32 {
+    pub(crate) fn short(self) -> u32 {
         self.0 as u32
     }
 }

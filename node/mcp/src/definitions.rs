@@ -29,14 +29,17 @@ const DOCSTRING_QUOTES: &str = "\"\"\"";
 
 /// The definitions of several names. Without names, all definitions are selected.
 #[derive(Debug, Default)]
-pub struct Names(Vec<Definitions>);
+pub(crate) struct Names(Vec<Definitions>);
 
 impl Names {
-    pub fn is_copy(&self, result: &SearchResult) -> bool {
+    pub(crate) fn is_copy(&self, result: &SearchResult) -> bool {
         self.0.iter().all(|one| one.are_copies(result, one.symbols(result)))
     }
 
-    pub fn symbols<'a>(&'a self, result: &'a SearchResult) -> impl Iterator<Item = &'a Symbol> {
+    pub(crate) fn symbols<'a>(
+        &'a self,
+        result: &'a SearchResult,
+    ) -> impl Iterator<Item = &'a Symbol> {
         let selected = Vec::from_iter(self.0.iter().flat_map(|one| one.symbols(result)));
         let is_selected = move |symbol: &&Symbol| {
             self.0.is_empty()
@@ -50,7 +53,11 @@ impl Names {
     }
 
     /// Returns the first line of each selected definition, under a heading that names its enclosing type.
-    pub fn signatures(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
+    pub(crate) fn signatures(
+        &self,
+        result: &SearchResult,
+        context: u64,
+    ) -> Option<Group<Vec<Row>>> {
         let by_line: BTreeMap<u32, &Symbol> =
             self.symbols(result).map(|symbol| (symbol.range.start.line, symbol)).collect();
         let mut group =
@@ -65,7 +72,7 @@ impl Names {
 }
 
 /// Looks up a name among the first results of the searches with this filter.
-pub async fn resolve(
+pub(crate) async fn resolve(
     api: &impl Api,
     name: Name,
     filter: Option<&str>,
@@ -80,14 +87,14 @@ pub async fn resolve(
 }
 
 /// Returns `in Type`, unless the definition's line or its file names the type.
-pub fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
+pub(crate) fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
     let container = container.filter(|container| !line.contains(*container))?;
     (!is_named_after(path, container)).then(|| format!("in {}", one_line(container)))
 }
 
 /// Finds the definitions of comma-separated names. If there are none, tries the names without their qualifiers, and
 /// then similar names.
-pub async fn definitions(
+pub(crate) async fn definitions(
     api: &impl Api,
     (text, filter, context): (&str, Option<&str>, u64),
     mut answer: Answer,
@@ -130,7 +137,7 @@ pub async fn definitions(
 }
 
 /// Splits at commas, except those between arguments as in `Map<K, V>::put(K, V)`.
-pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
+pub(crate) fn split_list(text: &str) -> Result<Vec<String>, Failure> {
     let mut depth = 0usize;
     let parts = text.split(|c| {
         match c {
@@ -149,7 +156,7 @@ pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
 }
 
 /// Returns the lines of the definitions that a search has matched by name.
-pub fn bodies<'a>(
+pub(crate) fn bodies<'a>(
     source: &Source,
     path: &str,
     symbols: impl Iterator<Item = &'a Symbol>,
@@ -176,7 +183,7 @@ pub fn bodies<'a>(
 }
 
 /// Returns the rows of the whole definitions that enclose these lines.
-pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) -> Vec<Row> {
+pub(crate) fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) -> Vec<Row> {
     let mut printer = Printer::new(source);
     for line in lines {
         let Some(index) = source.owner(line) else {
@@ -195,7 +202,7 @@ pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) 
 }
 
 /// Formats each line of a file at most once, omitting blank lines and the indentation of the enclosing definition.
-pub struct Printer<'a> {
+pub(crate) struct Printer<'a> {
     source: &'a Source,
     lines: Vec<&'a str>,
     shown: BTreeSet<u32>,
@@ -203,7 +210,7 @@ pub struct Printer<'a> {
 }
 
 impl<'a> Printer<'a> {
-    pub fn new(source: &'a Source) -> Self {
+    pub(crate) fn new(source: &'a Source) -> Self {
         Self {
             source,
             lines: source.text.lines().collect(),
@@ -216,13 +223,17 @@ impl<'a> Printer<'a> {
         self.lines.get((number as usize).checked_sub(1)?).copied()
     }
 
-    pub fn heading(&self, path: &str, definition: &Definition) -> Option<String> {
+    pub(crate) fn heading(&self, path: &str, definition: &Definition) -> Option<String> {
         let container = self.source.container(definition).map(|one| one.name.as_str());
         container_heading(container, path, self.line(definition.line).unwrap_or_default())
     }
 
     /// Returns the numbers of the lines to show of a function, and a remark if its docstring is cut.
-    pub fn body(&self, path: &str, function: &Definition) -> (BTreeSet<u32>, Option<String>) {
+    pub(crate) fn body(
+        &self,
+        path: &str,
+        function: &Definition,
+    ) -> (BTreeSet<u32>, Option<String>) {
         let all = function.extent.clone();
         let rest = if path.ends_with(".py") { self.docstring_rest(function) } else { None };
         let Some(rest) = rest else { return (all.collect(), None) };
@@ -243,7 +254,12 @@ impl<'a> Printer<'a> {
         is_long.then(|| blank..=closing - 1)
     }
 
-    pub fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {
+    pub(crate) fn add(
+        &mut self,
+        mut numbers: BTreeSet<u32>,
+        note: Option<String>,
+        scope: Option<String>,
+    ) {
         numbers.retain(|line| self.shown.insert(*line));
         let note = note.filter(|_| numbers.len() > 1);
         let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));

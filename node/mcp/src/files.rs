@@ -16,7 +16,7 @@ use super::rows::{one_line, pieces};
 use super::{notebook, origins};
 
 /// Parses `owner/name:path`, the format of titles in answers.
-pub fn location(text: &str, revision: Option<&str>) -> Location {
+pub(crate) fn location(text: &str, revision: Option<&str>) -> Location {
     let (repository, path) = text.split_once(':').unwrap_or((text, ""));
     Location {
         repository: repository.trim().to_owned(),
@@ -27,7 +27,7 @@ pub fn location(text: &str, revision: Option<&str>) -> Location {
 
 /// Returns the query for the files that match a glob, or that a pull request changes below a folder. Returns `None`
 /// for any other path.
-pub fn glob(location: &Location) -> Option<Query> {
+pub(crate) fn glob(location: &Location) -> Option<Query> {
     let pull_request = origins::pull_request(location.revision.as_deref())
         .map(|number| pull_request_file::filters(&location.repository, number));
     if !location.path.contains(['*', '?', '{']) {
@@ -49,7 +49,11 @@ pub fn glob(location: &Location) -> Option<Query> {
     Some(revision.fold(query, |query, filter| query.with_filter(&filter)))
 }
 
-pub async fn folder(api: &impl Api, location: Location, answer: Answer) -> Result<String, Failure> {
+pub(crate) async fn folder(
+    api: &impl Api,
+    location: Location,
+    answer: Answer,
+) -> Result<String, Failure> {
     let title = one_line(&format!("{}:{}", location.repository, location.path));
     let folder: Tree = ask(api, Call::Folder(location)).await?;
     let names = folder.entries.iter().map(|entry| {
@@ -66,7 +70,7 @@ pub async fn folder(api: &impl Api, location: Location, answer: Answer) -> Resul
     write_group(answer, group, version, |shown| format!("{shown} of {total} entries so far"))
 }
 
-pub async fn fetch(api: &impl Api, location: Location) -> Result<File, Failure> {
+pub(crate) async fn fetch(api: &impl Api, location: Location) -> Result<File, Failure> {
     let Some(number) = origins::pull_request(location.revision.as_deref()) else {
         return ask(api, Call::File(location)).await;
     };
@@ -80,7 +84,7 @@ pub async fn fetch(api: &impl Api, location: Location) -> Result<File, Failure> 
 }
 
 /// A range of a text file's lines.
-pub struct Excerpt {
+pub(crate) struct Excerpt {
     pub file: File,
     name: String,
     pub title: String,
@@ -90,7 +94,7 @@ pub struct Excerpt {
 
 impl Excerpt {
     /// `lines` is a range such as `40-80`; the whole file when missing.
-    pub async fn read(
+    pub(crate) async fn read(
         api: &impl Api,
         location: Location,
         lines: Option<&str>,
@@ -113,14 +117,14 @@ impl Excerpt {
     }
 
     /// Returns the lines with their numbers.
-    pub fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         let all = (1..=*self.range.end()).zip(self.file.content.lines());
         all.skip(self.range.start().saturating_sub(1))
     }
 }
 
 /// Reads a file, or the lines of a range such as `40-80`.
-pub async fn file(
+pub(crate) async fn file(
     api: &impl Api,
     location: Location,
     lines: Option<&str>,
@@ -139,7 +143,7 @@ pub async fn file(
 }
 
 /// Writes a single group as the answer, starting at a cursor.
-pub fn write_group(
+pub(crate) fn write_group(
     mut answer: Answer,
     group: Group<impl Iterator<Item = Row>>,
     version: Digest,

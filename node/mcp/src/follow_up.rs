@@ -10,7 +10,7 @@ use super::references::find;
 const MAX_NAMES: usize = 5;
 
 /// Adds the uses of the definitions that enclose a search's matches.
-pub async fn with_owners_uses(
+pub(crate) async fn with_owners_uses(
     api: &impl Api,
     mut listing: Listing,
     filter: &str,
@@ -25,7 +25,7 @@ pub async fn with_owners_uses(
 }
 
 /// Adds the uses of names while they fit. A note lists the names whose uses are missing.
-pub async fn with_uses(
+pub(crate) async fn with_uses(
     api: &impl Api,
     listing: Listing,
     names: Vec<String>,

@@ -7,14 +7,14 @@ use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, Skipped};
 use super::answer::Answer;
 
 #[derive(Debug)]
-pub struct Gaps {
+pub(crate) struct Gaps {
     /// The first page's messages about omitted files. Later pages repeat them with different counts.
     reported: Vec<String>,
 }
 
 impl Gaps {
     /// Notes the files that a search omitted, unless an alert sums them up.
-    pub fn of_first_page(found: &SearchAnswer, answer: &mut Answer) -> Self {
+    pub(crate) fn of_first_page(found: &SearchAnswer, answer: &mut Answer) -> Self {
         let gaps = Vec::from_iter(found.skipped.iter().filter(|one| is_about_files(one)).cloned());
         if found.alerts.iter().all(|alert| alert.code != CHANGES_OMITTED) {
             Note::all(&[], &gaps, LISTED_ITEMS).iter().for_each(|one| answer.gap(one.to_string()));
@@ -23,7 +23,7 @@ impl Gaps {
     }
 
     /// Notes all other gaps of a page.
-    pub fn note(&self, found: &SearchAnswer, answer: &mut Answer) {
+    pub(crate) fn note(&self, found: &SearchAnswer, answer: &mut Answer) {
         let new = found.skipped.iter().filter(|skipped| !self.reported.contains(&skipped.message));
         new.for_each(|skipped| answer.gap(skipped.sentence()));
         if !found.complete && found.skipped.is_empty() {
@@ -33,7 +33,7 @@ impl Gaps {
 }
 
 /// Notes the gaps of a search whose empty result is replaced by that of another query.
-pub fn note_replaced(found: &SearchAnswer, answer: &mut Answer) {
+pub(crate) fn note_replaced(found: &SearchAnswer, answer: &mut Answer) {
     let gaps = found.skipped.iter().filter(|skipped| !is_about_files(skipped));
     gaps.for_each(|skipped| answer.gap(skipped.sentence()));
 }

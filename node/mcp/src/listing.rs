@@ -43,7 +43,7 @@ const FILES_WITH_NEIGHBOURS: usize = 3;
 const MAX_FILES_FOR_SCOPES: usize = 10;
 
 #[derive(Debug)]
-pub enum View {
+pub(crate) enum View {
     /// Matching lines. `with_owners` also collects the enclosing definitions in [`Listing::owners`].
     Matches {
         context: Context,
@@ -161,7 +161,7 @@ impl View {
 
 /// An answer with the results that fit into it.
 #[derive(Debug)]
-pub struct Listing {
+pub(crate) struct Listing {
     pub answer: Answer,
     /// The query that was run, which may be a corrected one.
     pub query: Query,
@@ -172,7 +172,7 @@ pub struct Listing {
 }
 
 impl Listing {
-    pub fn text(self) -> String {
+    pub(crate) fn text(self) -> String {
         match self.rest {
             Some((shown, cursor)) => self.answer.cut(&shown, cursor),
             None => self.answer.whole(),
@@ -394,7 +394,7 @@ impl<'a> Layout<'a> {
     }
 }
 
-pub async fn write(
+pub(crate) async fn write(
     api: &impl Api,
     mut results: Results,
     view: &View,

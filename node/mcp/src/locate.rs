@@ -18,7 +18,7 @@ const MAX_REPOSITORIES: i64 = 5;
 const AROUND: usize = 10;
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Written {
+pub(crate) struct Written {
     /// The text without its line and remarks.
     pub name: String,
     pub lines: Option<String>,
@@ -26,7 +26,7 @@ pub struct Written {
 }
 
 impl Written {
-    pub fn new(text: &str) -> Self {
+    pub(crate) fn new(text: &str) -> Self {
         let (mut name, mut revision) = (text.trim().trim_matches(['"', '\'', '`']), None);
         while let Some((before, remark)) =
             name.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("))
@@ -50,7 +50,7 @@ impl Written {
 }
 
 /// Removes `.`, `..` and empty parts.
-pub fn normal(path: &str) -> String {
+pub(crate) fn normal(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/').filter(|part| !matches!(*part, "" | ".")) {
         match part {
@@ -62,7 +62,7 @@ pub fn normal(path: &str) -> String {
 }
 
 /// Returns a warning if [`locate`] has dropped leading folders of a name, so that the location may be another file.
-pub fn guess(name: &str, found: &Location) -> Option<String> {
+pub(crate) fn guess(name: &str, found: &Location) -> Option<String> {
     let Location { repository, path, .. } = found;
     let written = name.split_once(':').map_or(name, |(_, inner)| inner);
     // The added folder is lost if `..` leads out of the repository.
@@ -79,12 +79,12 @@ async fn repositories(api: &impl Api, query: &Query) -> Result<Vec<String>, Fail
     Ok(found.results.into_iter().map(|result| result.repository).collect())
 }
 
-pub fn all_repositories() -> Query {
+pub(crate) fn all_repositories() -> Query {
     tool_query(Qualifier::Type.with("repo"))
 }
 
 /// Returns the only repository, or else the first one that has a commit with this id.
-pub async fn repository_of(api: &impl Api, revision: &str) -> Result<String, Failure> {
+pub(crate) async fn repository_of(api: &impl Api, revision: &str) -> Result<String, Failure> {
     let id = revision.split(['~', '^']).next().unwrap_or_default();
     let mut found = repositories(api, &all_repositories()).await?;
     if found.len() > 1 {
@@ -104,7 +104,7 @@ pub async fn repository_of(api: &impl Api, revision: &str) -> Result<String, Fai
 }
 
 /// Returns `None` if no repository has such a path.
-pub async fn locate(
+pub(crate) async fn locate(
     api: &impl Api,
     name: &str,
     revision: Option<&str>,

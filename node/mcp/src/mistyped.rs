@@ -16,7 +16,7 @@ const MAX_SUGGESTIONS: usize = 3;
 
 /// Returns the likeliest paths as `owner/name:path`: those with the same name in another folder, or else one with a
 /// similar name.
-pub async fn suggestions(
+pub(crate) async fn suggestions(
     api: &impl Api,
     repository: Option<&str>,
     path: &str,
@@ -55,7 +55,7 @@ pub async fn suggestions(
 }
 
 /// Returns the repository that the server offers for an unknown name.
-pub async fn similar_repository(api: &impl Api, name: &str) -> Option<String> {
+pub(crate) async fn similar_repository(api: &impl Api, name: &str) -> Option<String> {
     let query = all_repositories().with_filter(&Qualifier::Repository.with(name));
     let alerts = sample(api, &query, 1).await.ok()?.alerts;
     let offered = alerts.into_iter().find_map(|alert| known_prefix(&tool_query(alert.rewrite?)))?;

@@ -15,7 +15,7 @@ const MAX_ROWS: usize = 200_000;
 
 /// Returns the rows of the cells with source in these lines of the file; `None` if there are none, or the text is no
 /// notebook. The source has the line numbers of the file, as in a search.
-pub fn cells(text: &str, wanted: &RangeInclusive<usize>) -> Option<Vec<Row>> {
+pub(crate) fn cells(text: &str, wanted: &RangeInclusive<usize>) -> Option<Vec<Row>> {
     let notebook = aeterna_syntax::json::parse(text.as_bytes())?;
     let mut starts =
         (1..).zip(text.lines()).filter(|(_, line)| line.trim_start().starts_with("\"source\":"));

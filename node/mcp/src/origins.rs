@@ -13,7 +13,7 @@ use super::api::Failure;
 use super::rows::{one_line, short_line};
 
 /// Returns the revision of a result from a pull request or submodule.
-pub fn revision(result: &SearchResult) -> Option<String> {
+pub(crate) fn revision(result: &SearchResult) -> Option<String> {
     match (&result.pull_request, &result.submodule) {
         (Some(one), _) => Some(Qualifier::PullRequest.with(&one.number.to_string())),
         (None, Some(_)) => Some(short_commit(&result.commit).to_owned()),
@@ -22,12 +22,12 @@ pub fn revision(result: &SearchResult) -> Option<String> {
 }
 
 /// Returns the number in a revision such as `pr:7`.
-pub fn pull_request(revision: Option<&str>) -> Option<u64> {
+pub(crate) fn pull_request(revision: Option<&str>) -> Option<u64> {
     revision?.trim().strip_prefix(Qualifier::PullRequest.name())?.strip_prefix(':')?.parse().ok()
 }
 
 /// Fails for a pull request, whose commits and unchanged files are not indexed.
-pub fn refuse_pull_request(revision: Option<&str>) -> Result<(), Failure> {
+pub(crate) fn refuse_pull_request(revision: Option<&str>) -> Result<(), Failure> {
     let Some(number) = pull_request(revision) else { return Ok(()) };
     Err(Failure(format!(
         "only `read` and `list` take a pull request as `revision`; search `pr:{number} type:diff` with `repo:` for its \
@@ -37,11 +37,11 @@ pub fn refuse_pull_request(revision: Option<&str>) -> Result<(), Failure> {
 
 /// The title with which an answer first showed each pull request.
 #[derive(Debug, Default)]
-pub struct Described(HashMap<String, String>);
+pub(crate) struct Described(HashMap<String, String>);
 
 impl Described {
     /// Adds the place of a submodule to a title, or a line about the pull request to the title of its first file.
-    pub fn add(&mut self, result: &SearchResult, title: &mut String) {
+    pub(crate) fn add(&mut self, result: &SearchResult, title: &mut String) {
         if let Some(one) = &result.submodule {
             title.push_str(&one_line(&format!(" (submodule {}:{})", one.repository, one.path)));
         }

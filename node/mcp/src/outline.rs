@@ -16,7 +16,7 @@ use super::source::{Definition, Source};
 /// Deeper definitions are indented no further.
 const MAX_DEPTH: usize = 8;
 
-pub async fn outline(
+pub(crate) async fn outline(
     api: &impl Api,
     location: Location,
     mut answer: Answer,

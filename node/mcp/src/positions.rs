@@ -35,7 +35,7 @@ enum AnswerItem<'a> {
     Uses(Vec<&'a Place>),
 }
 
-pub async fn at(
+pub(crate) async fn at(
     api: &impl Api,
     task: Task,
     arguments: &Arguments,

@@ -8,7 +8,7 @@ use super::api::Failure;
 
 /// Accepts every language, since the server may be of a release that knows more of them. Only the server rejects a
 /// query.
-pub fn tool_query(text: impl Into<String>) -> Query {
+pub(crate) fn tool_query(text: impl Into<String>) -> Query {
     Query::new(text, &AnyLanguage)
 }
 
@@ -17,7 +17,7 @@ fn simplified(query: &Query) -> Option<Node> {
 }
 
 /// Whether each result of a query is a file of a repository, found by its text.
-pub fn lists_files(query: &Query) -> bool {
+pub(crate) fn lists_files(query: &Query) -> bool {
     query.about() == About::Code
         && query.history_kind().is_none()
         && !query.searches_dependencies()
@@ -27,7 +27,7 @@ pub fn lists_files(query: &Query) -> bool {
 }
 
 /// Whether `-is:test` holds for the whole query.
-pub fn excludes_tests(query: &Query) -> bool {
+pub(crate) fn excludes_tests(query: &Query) -> bool {
     let exclusion = Node::Not(Box::new(Node::Filter(Filter::Test)));
     match simplified(query) {
         Some(Node::And(all)) => all.contains(&exclusion),
@@ -35,18 +35,18 @@ pub fn excludes_tests(query: &Query) -> bool {
     }
 }
 
-pub fn selects(query: &Query) -> bool {
+pub(crate) fn selects(query: &Query) -> bool {
     query.options().is_some_and(|options| options.select.is_some())
 }
 
-pub fn selects_files(query: &Query) -> bool {
+pub(crate) fn selects_files(query: &Query) -> bool {
     query.about() == About::Code
         && !query.searches_dependencies()
         && query.options().is_some_and(|options| options.select == Some(Select::File))
 }
 
 /// Refuses `count:`, because it could put all results on a single page.
-pub fn refuse_count(query: &Query) -> Result<(), Failure> {
+pub(crate) fn refuse_count(query: &Query) -> Result<(), Failure> {
     match query.options().is_some_and(|options| options.count.is_some()) {
         true => Err(Failure(
             "leave out `count:`: the argument `tokens` limits the answer, and its cursor leads to all other results"
@@ -58,24 +58,24 @@ pub fn refuse_count(query: &Query) -> Result<(), Failure> {
 
 /// Adds qualifiers that every result must satisfy. Returns `None` for a malformed query, whose meaning would change,
 /// and if the result is invalid.
-pub fn restricted(query: &Query, qualifiers: &str) -> Option<Query> {
+pub(crate) fn restricted(query: &Query, qualifiers: &str) -> Option<Query> {
     let restricted = query.restricted_to(qualifiers);
     (!query.is_literal() && restricted.tree().is_ok()).then_some(restricted)
 }
 
 /// Returns `owner/name:` if the query names exactly one repository in full. Titles can then omit this prefix.
-pub fn known_prefix(query: &Query) -> Option<String> {
+pub(crate) fn known_prefix(query: &Query) -> Option<String> {
     let mut all = query.conditions().into_iter();
     all.find(|one| one.on == ConditionOn::Repository).map(|one| format!("{}:", one.value))
 }
 
 /// Returns the term for exactly this path.
-pub fn at_path(path: &str) -> String {
+pub(crate) fn at_path(path: &str) -> String {
     Qualifier::Path.matching(&format!("^{}$", escaped(path)))
 }
 
 /// Joins the terms of a tool and the argument `filter`, which may contain `OR`.
-pub fn filtered(terms: &Query, filter: Option<&str>) -> Result<Query, Failure> {
+pub(crate) fn filtered(terms: &Query, filter: Option<&str>) -> Result<Query, Failure> {
     let Some(filter) = filter.map(str::trim).filter(|filter| !filter.is_empty()) else {
         return Ok(terms.clone());
     };
@@ -88,7 +88,7 @@ pub fn filtered(terms: &Query, filter: Option<&str>) -> Result<Query, Failure> {
 }
 
 /// Returns the query term for definitions whose names contain `name`. A qualifier must match exactly.
-pub fn symbol(name: &str) -> String {
+pub(crate) fn symbol(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "_$:.#~\\<>-".contains(c);
     // Quote only if necessary: the parser does not recognise the qualifier in a quoted name.
     match name.chars().all(is_plain) {
@@ -98,13 +98,13 @@ pub fn symbol(name: &str) -> String {
 }
 
 /// Returns the regular expression for a text as a whole word.
-pub fn word(text: &str) -> String {
+pub(crate) fn word(text: &str) -> String {
     let boundary = |c: Option<char>| if c.is_some_and(is_word_character) { r"\b" } else { "" };
     let (start, end) = (boundary(text.chars().next()), boundary(text.chars().next_back()));
     format!("{start}{}{end}", escaped(text))
 }
 
-pub fn is_word_character(c: char) -> bool {
+pub(crate) fn is_word_character(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 

@@ -26,7 +26,7 @@ const OWN_SCOPE: [&str; 6] = ["self", "Self", "this", "cls", "super", "crate"];
 
 /// Selects the uses of a name among the matches of a search.
 #[derive(Debug)]
-pub struct Uses {
+pub(crate) struct Uses {
     /// The name without its qualifier.
     name: String,
     qualifier: Option<Owner>,
@@ -41,7 +41,7 @@ enum Owner {
     Package(String, Vec<(String, String)>),
 }
 
-pub async fn references(
+pub(crate) async fn references(
     api: &impl Api,
     lookup: (&str, Option<&str>, u64),
     mut answer: Answer,
@@ -51,7 +51,7 @@ pub async fn references(
 }
 
 /// Searches for a name, and returns the filter that selects its uses among the results.
-pub async fn find(
+pub(crate) async fn find(
     api: &impl Api,
     (typed, filter, context): (&str, Option<&str>, u64),
     answer: &mut Answer,
@@ -124,7 +124,7 @@ async fn classify(
 
 impl Uses {
     /// Returns the lines of a result that use the name; `None` if there are none.
-    pub fn group(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
+    pub(crate) fn group(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
         let file = self.qualifier.as_ref().map(|qualifier| self.file_scope(qualifier, result));
         rows::selected(result, context, |chunk, range| {
             if defines(chunk, range) {

@@ -25,7 +25,7 @@ const MAX_PASTED: usize = 5;
 const MAX_DEFERRED: usize = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Content {
+pub(crate) enum Content {
     /// Matching lines, each with this many lines around it.
     Lines(u64),
     /// The same, with the copies of a file folded into one result.
@@ -35,22 +35,26 @@ pub enum Content {
 }
 
 #[derive(Debug)]
-pub struct Page {
+pub(crate) struct Page {
     pub query: Query,
     pub content: Content,
     pub found: SearchAnswer,
 }
 
 impl Page {
-    pub async fn first(api: &impl Api, query: &Query, content: Content) -> Result<Self, Failure> {
+    pub(crate) async fn first(
+        api: &impl Api,
+        query: &Query,
+        content: Content,
+    ) -> Result<Self, Failure> {
         search(api, query, content, parameters(query, content)).await
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.found.results.is_empty() && self.found.next_cursor.is_none()
     }
 
-    pub fn has_copies(&self) -> bool {
+    pub(crate) fn has_copies(&self) -> bool {
         self.found.results.iter().any(|result| result.copies.is_some())
     }
 
@@ -71,7 +75,11 @@ impl Page {
 }
 
 /// Fetches at most `size` results of a query, without their content.
-pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAnswer, Failure> {
+pub(crate) async fn sample(
+    api: &impl Api,
+    query: &Query,
+    size: i64,
+) -> Result<SearchAnswer, Failure> {
     let asked = SearchParameters { page_size: Some(size), ..parameters(query, Content::None) };
     Ok(search(api, query, Content::None, asked).await?.found)
 }
@@ -123,7 +131,11 @@ async fn ask(
 }
 
 /// Fetches the `size` files that answer a query best, if it is read as a question.
-pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Page, Failure> {
+pub(crate) async fn best_answers(
+    api: &impl Api,
+    query: &Query,
+    size: i64,
+) -> Result<Page, Failure> {
     let content = Content::Lines(0);
     let (mode, page_size) = (Some(SearchMode::Question), Some(size));
     let asked = SearchParameters { mode, page_size, ..parameters(query, content) };
@@ -133,7 +145,11 @@ pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Pa
 }
 
 /// Returns the first page of a pasted message or stack trace, whose related results are the lines that it leads to.
-pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(Page, PastedKind)> {
+pub(crate) async fn pasted(
+    api: &impl Api,
+    query: &Query,
+    content: Content,
+) -> Option<(Page, PastedKind)> {
     if !may_be_pasted(query) {
         return None;
     }
@@ -147,7 +163,7 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Section {
+pub(crate) enum Section {
     /// The lines that print a pasted message, or the frames of a stack trace, which are not matches.
     Pasted(PastedKind),
     /// The definition of a qualified name.
@@ -183,7 +199,7 @@ impl Queue {
 
 /// The results of a query, in the order in which they are shown.
 #[derive(Debug)]
-pub struct Results {
+pub(crate) struct Results {
     pub query: Query,
     pub content: Content,
     /// Number of results on all pages.
@@ -200,7 +216,11 @@ pub struct Results {
 
 impl Results {
     /// Starts from the first page of a query, and notes what the search left out.
-    pub async fn new(api: &impl Api, page: Page, answer: &mut Answer) -> Result<Self, Failure> {
+    pub(crate) async fn new(
+        api: &impl Api,
+        page: Page,
+        answer: &mut Answer,
+    ) -> Result<Self, Failure> {
         let found = &page.found;
         let mut results = Self {
             query: page.query.clone(),
@@ -235,7 +255,7 @@ impl Results {
     }
 
     /// Starts with the lines that pasted text leads to. Files that merely have its words follow.
-    pub async fn of_pasted(
+    pub(crate) async fn of_pasted(
         api: &impl Api,
         mut page: Page,
         kind: PastedKind,
@@ -258,7 +278,12 @@ impl Results {
     }
 
     /// Puts the definition first if the query is a qualified name.
-    pub async fn prepend_definition(&mut self, api: &impl Api, query: &Query, answer: &mut Answer) {
+    pub(crate) async fn prepend_definition(
+        &mut self,
+        api: &impl Api,
+        query: &Query,
+        answer: &mut Answer,
+    ) {
         if Name::in_query(query).is_none() {
             return;
         }
@@ -272,13 +297,13 @@ impl Results {
         self.queues.push_front(Queue::new(Section::Definition, query.clone(), results));
     }
 
-    pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
+    pub(crate) fn append_related(&mut self, page: Page, answer: &mut Answer) {
         self.total.value += page.found.related.len() as u64;
         self.push(Section::Related, page, answer);
     }
 
     /// Returns the files with passages for a question, if no other results precede them.
-    pub fn leading_passages(&mut self) -> Option<&mut VecDeque<SearchResult>> {
+    pub(crate) fn leading_passages(&mut self) -> Option<&mut VecDeque<SearchResult>> {
         let mut queues = self.queues.iter_mut();
         let first = queues.find(|one| !one.results.is_empty() || one.next_page.is_some())?;
         (first.section == Section::Related).then_some(&mut first.results)
@@ -329,7 +354,7 @@ impl Results {
     }
 
     /// Returns the next result, and notes what further pages left out.
-    pub async fn next(
+    pub(crate) async fn next(
         &mut self,
         api: &impl Api,
         answer: &mut Answer,

@@ -11,19 +11,19 @@ const ROW_BYTES: usize = 1_000;
 const MAX_REVISIONS: usize = 20;
 
 /// Escapes the line breaks of a path or name.
-pub fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     text.replace('\n', "\\n").replace('\r', "\\r")
 }
 
 /// Like [`one_line`], and cuts a long text.
-pub fn short_line(text: &str) -> String {
+pub(crate) fn short_line(text: &str) -> String {
     let kept = &text[..text.floor_char_boundary(ROW_BYTES)];
     one_line(kept) + if kept.len() < text.len() { "…" } else { "" }
 }
 
 /// Numbers of lines that are shown above and below each match.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Context {
+pub(crate) struct Context {
     pub before: u64,
     pub after: u64,
 }
@@ -35,7 +35,7 @@ impl From<u64> for Context {
 }
 
 /// Returns the matching lines as `LINE:text`, and the lines around them as `LINE-text`.
-pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<Row>> {
+pub(crate) fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<Row>> {
     if let Some(change) = &result.change {
         let mut group = changed_file(result, change, context.into());
         let commit = short_commit(&result.commit);
@@ -52,14 +52,14 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
 }
 
 /// Returns all lines of a passage except blank ones.
-pub fn passage(result: &SearchResult) -> Group<Vec<Row>> {
+pub(crate) fn passage(result: &SearchResult) -> Group<Vec<Row>> {
     let mut group = matches(result, u64::MAX);
     group.rows.retain(|row| row.line.is_none_or(|line| row.text.trim_end() != format!("{line}-")));
     group
 }
 
 /// Like [`matches()`], with the package and its version after each line.
-pub fn dependencies(result: &SearchResult, context: Context) -> Group<Vec<Row>> {
+pub(crate) fn dependencies(result: &SearchResult, context: Context) -> Group<Vec<Row>> {
     let mut group = matches(result, context);
     for row in &mut group.rows {
         let Some(line) = row.line else { continue };
@@ -77,7 +77,11 @@ pub fn dependencies(result: &SearchResult, context: Context) -> Group<Vec<Row>> 
 
 /// Returns a file's changed lines as `-LINE:text` and `+LINE:text`, or the lines of a commit's message. The rows
 /// have no `line`, since they do not belong to a single version of a file.
-pub fn changed_file(result: &SearchResult, change: &Change, context: Context) -> Group<Vec<Row>> {
+pub(crate) fn changed_file(
+    result: &SearchResult,
+    change: &Change,
+    context: Context,
+) -> Group<Vec<Row>> {
     let note = change.file_note().map_or(String::new(), |note| format!(" ({note})"));
     let message = result.chunks.iter().flat_map(|chunk| lines(chunk, &chunk.ranges, context));
     // The subject is already in the title.
@@ -95,7 +99,7 @@ pub fn changed_file(result: &SearchResult, change: &Change, context: Context) ->
 
 /// Like [`matches()`], but only for the matches that `keep` selects. Returns `None` if the file is known to have no
 /// such match.
-pub fn selected(
+pub(crate) fn selected(
     result: &SearchResult,
     context: impl Into<Context>,
     keep: impl Fn(&Chunk, &Range) -> bool,
@@ -116,7 +120,7 @@ pub fn selected(
 }
 
 /// Returns a result as its file name, grouped under its folder.
-pub fn path(result: &SearchResult) -> Group<Vec<Row>> {
+pub(crate) fn path(result: &SearchResult) -> Group<Vec<Row>> {
     let path = one_line(&result.path);
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let title = format!("{}:{folder}", result.repository);
@@ -124,7 +128,7 @@ pub fn path(result: &SearchResult) -> Group<Vec<Row>> {
 }
 
 /// Returns a line of a file as one row, or as several if it is long.
-pub fn pieces(number: usize, mut line: &str) -> Vec<Row> {
+pub(crate) fn pieces(number: usize, mut line: &str) -> Vec<Row> {
     let mut rows = Vec::new();
     loop {
         let (piece, rest) = line.split_at(line.floor_char_boundary(ROW_BYTES));
@@ -138,12 +142,12 @@ pub fn pieces(number: usize, mut line: &str) -> Vec<Row> {
 }
 
 /// Returns the number of spaces and tabs that all lines begin with, blank lines aside.
-pub fn indentation<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
+pub(crate) fn indentation<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
     let indent = |line: &str| line.len() - line.trim_start_matches([' ', '\t']).len();
     lines.filter(|line| !line.trim().is_empty()).map(indent).min().unwrap_or(0)
 }
 
-pub fn title(result: &SearchResult) -> String {
+pub(crate) fn title(result: &SearchResult) -> String {
     let path = one_line(&result.path);
     let name = match path.is_empty() {
         true => result.repository.clone(),

@@ -19,7 +19,7 @@ const ENOUGH_FILES: usize = 3;
 /// Number of files shown for a question without `patterntype:question`, including files with exact matches.
 const ANSWERS: i64 = 5;
 
-pub async fn search(
+pub(crate) async fn search(
     api: &impl Api,
     query: &Query,
     content: Content,
@@ -44,7 +44,7 @@ pub async fn search(
 }
 
 /// Writes the alerts of a first page, and the results from that page on.
-pub async fn show(
+pub(crate) async fn show(
     api: &impl Api,
     page: Page,
     view: &View,
@@ -129,7 +129,7 @@ async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Pag
 }
 
 /// Lists the results of a query that a tool has built.
-pub async fn list(
+pub(crate) async fn list(
     api: &impl Api,
     query: &Query,
     view: View,

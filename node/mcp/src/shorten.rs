@@ -20,7 +20,7 @@ fn exceeds(rows: &[Row], cap: usize) -> bool {
 
 /// Moves the best line for several words to the front, with its neighbours. The other lines among the best `cap` follow,
 /// and those with only a common word come last. Returns the number of rows to show.
-pub fn best_words_first(worths: &LineWorths, rows: &mut [Row], cap: usize) -> usize {
+pub(crate) fn best_words_first(worths: &LineWorths, rows: &mut [Row], cap: usize) -> usize {
     let (first, best) = (worths.ranked().first().copied(), worths.best(cap));
     let class = |row: &Row| match row.line.map(u64::from) {
         Some(line) if first.is_some_and(|first| first.abs_diff(line) <= 1) => 0,
@@ -33,7 +33,7 @@ pub fn best_words_first(worths: &LineWorths, rows: &mut [Row], cap: usize) -> us
 }
 
 /// Adds the short lines above and below the best line from the file's text.
-pub fn add_neighbours(worths: &LineWorths, rows: &mut Vec<Row>, text: &str) {
+pub(crate) fn add_neighbours(worths: &LineWorths, rows: &mut Vec<Row>, text: &str) {
     let Some(best) = worths.ranked().first().copied() else { return };
     let lines = (1_u32..).zip(text.lines().map(str::trim));
     for (number, line) in lines.skip(best.saturating_sub(2) as usize).take(3) {
@@ -49,7 +49,7 @@ pub fn add_neighbours(worths: &LineWorths, rows: &mut Vec<Row>, text: &str) {
 }
 
 /// Moves the best `cap` lines of a long file to the front.
-pub fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
+pub(crate) fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
     if !exceeds(&rows, cap) {
         return rows;
     }
@@ -62,7 +62,7 @@ pub fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
 }
 
 /// Moves the best line of a long file to the front, with its context.
-pub fn best_passage_first(worths: &LineWorths, rows: &mut [Row], cap: usize, context: u64) {
+pub(crate) fn best_passage_first(worths: &LineWorths, rows: &mut [Row], cap: usize, context: u64) {
     let around = usize::try_from(context).unwrap_or(usize::MAX);
     let kept = kept_rows(cap, context);
     let best = (0..rows.len()).min_by_key(|index| Reverse(worth(worths, &rows[*index])));
@@ -82,7 +82,12 @@ fn kept_rows(cap: usize, context: u64) -> usize {
 }
 
 /// Keeps the rows of `cap` matches with their context. `cursor` builds the cursor that continues at a row index.
-pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(usize) -> Cursor) {
+pub(crate) fn shorten(
+    rows: &mut Vec<Row>,
+    cap: usize,
+    context: u64,
+    cursor: impl Fn(usize) -> Cursor,
+) {
     let kept = kept_rows(cap, context);
     if exceeds(rows, kept) {
         let more = rows.len() - kept;
@@ -92,7 +97,10 @@ pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(us
 }
 
 /// Reduces a passage to its best line and its range.
-pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) -> Group<Vec<Row>> {
+pub(crate) fn best_line(
+    result: &SearchResult,
+    Group { title, rows }: Group<Vec<Row>>,
+) -> Group<Vec<Row>> {
     let worths = LineWorths::new(&result.chunks, "");
     let best = rows.iter().min_by_key(|row| Reverse(worth(&worths, row)));
     let Some(Row { line: Some(line), text, .. }) = best else { return Group { title, rows } };
@@ -107,7 +115,7 @@ pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) 
 
 /// Keeps the lines of the definitions that have most of a query's words. Rare words count more, so that a common word
 /// does not bring all of its functions.
-pub fn with_most_words(
+pub(crate) fn with_most_words(
     result: &SearchResult,
     mut lines: Vec<u32>,
     owner: impl Fn(u32) -> Option<usize>,
@@ -130,7 +138,7 @@ pub fn with_most_words(
 }
 
 /// Returns the highest number of different words that match in one line.
-pub fn most_words(result: &SearchResult) -> usize {
+pub(crate) fn most_words(result: &SearchResult) -> usize {
     matched_texts(result).values().map(HashSet::len).max().unwrap_or(0)
 }
 

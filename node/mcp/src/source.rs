@@ -23,7 +23,7 @@ const MAX_DEFINITIONS: usize = 20_000;
 
 /// A definition in a file. Lines count from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Definition {
+pub(crate) struct Definition {
     pub name: String,
     pub kind: SymbolKind,
     /// Index of the enclosing definition.
@@ -34,7 +34,7 @@ pub struct Definition {
 }
 
 #[derive(Debug)]
-pub struct Source {
+pub(crate) struct Source {
     pub text: String,
     pub definitions: Vec<Definition>,
     /// The lines of tests and their modules, which Rust keeps beside the code.
@@ -42,7 +42,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub async fn of_text(language: Language, text: String) -> Result<Self, Failure> {
+    pub(crate) async fn of_text(language: Language, text: String) -> Result<Self, Failure> {
         let parsed = spawn_blocking(move || Self::parse(language, text)).await;
         parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
     }
@@ -70,13 +70,13 @@ impl Source {
         Ok(Self { text, definitions, tests })
     }
 
-    pub fn is_test(&self, line: u32) -> bool {
+    pub(crate) fn is_test(&self, line: u32) -> bool {
         self.tests.iter().any(|test| test.contains(&line))
     }
 
     /// Returns the heading for a line, such as `in Parser.next 40-62`. Returns `None` if all lines from the
     /// definition's name to this line are already shown. An enclosing type that the file is named after is left out.
-    pub fn scope(&self, path: &str, line: u32, shown: &HashSet<u32>) -> Option<String> {
+    pub(crate) fn scope(&self, path: &str, line: u32, shown: &HashSet<u32>) -> Option<String> {
         let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
         let mut between = inner.line.min(line)..=inner.line.max(line);
         let is_obvious = |one: &Definition| {
@@ -93,13 +93,13 @@ impl Source {
     }
 
     /// Returns the name and the lines of a definition, such as `Parser.next 40-62`.
-    pub fn place(&self, definition: &Definition) -> String {
+    pub(crate) fn place(&self, definition: &Definition) -> String {
         let (first, last) = (definition.extent.start(), definition.extent.end());
         format!("{} {first}-{last}", self.qualified_name(definition))
     }
 
     /// Returns the index of the definition that a line belongs to.
-    pub fn owner(&self, line: u32) -> Option<usize> {
+    pub(crate) fn owner(&self, line: u32) -> Option<usize> {
         self.innermost(line, |_| true).map(|(index, _)| index)
     }
 
@@ -114,11 +114,11 @@ impl Source {
             .min_by_key(|(_, one)| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
     }
 
-    pub fn container(&self, definition: &Definition) -> Option<&Definition> {
+    pub(crate) fn container(&self, definition: &Definition) -> Option<&Definition> {
         self.definitions.get(definition.container?).filter(|outer| !is_module(outer))
     }
 
-    pub fn qualified_name(&self, definition: &Definition) -> String {
+    pub(crate) fn qualified_name(&self, definition: &Definition) -> String {
         match self.container(definition) {
             Some(outer) => format!("{}.{}", outer.name, definition.name),
             None => definition.name.clone(),
@@ -126,7 +126,7 @@ impl Source {
     }
 }
 
-pub fn is_named_after(path: &str, name: &str) -> bool {
+pub(crate) fn is_named_after(path: &str, name: &str) -> bool {
     path.rsplit('/').next().and_then(|file| file.split('.').next()) == Some(name)
 }
 
@@ -146,7 +146,7 @@ fn is_module(definition: &Definition) -> bool {
 }
 
 #[derive(Debug, Default)]
-pub struct Sources {
+pub(crate) struct Sources {
     read: usize,
     /// The last file, since several steps may need it.
     last: Option<(Location, Arc<Source>)>,
@@ -155,7 +155,7 @@ pub struct Sources {
 impl Sources {
     /// Returns the file of a result, if its language has definitions. A failure becomes a note, since the matching
     /// lines can be shown without the file.
-    pub async fn read(
+    pub(crate) async fn read(
         &mut self,
         api: &impl Api,
         result: &SearchResult,
@@ -164,7 +164,7 @@ impl Sources {
         self.of_file(api, file_of(result)?, result.language.as_deref(), answer).await
     }
 
-    pub async fn of_place(
+    pub(crate) async fn of_place(
         &mut self,
         api: &impl Api,
         place: &Place,
@@ -200,7 +200,11 @@ impl Sources {
 }
 
 /// Returns the text of a result's file in any language. A failure becomes a note.
-pub async fn text_of(api: &impl Api, result: &SearchResult, answer: &mut Answer) -> Option<String> {
+pub(crate) async fn text_of(
+    api: &impl Api,
+    result: &SearchResult,
+    answer: &mut Answer,
+) -> Option<String> {
     let location = file_of(result)?;
     let name = one_line(&location.path);
     let file = files::fetch(api, location).await;

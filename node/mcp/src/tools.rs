@@ -10,7 +10,7 @@ use super::api::Failure;
 
 /// The specification of a tool. Keep its texts short: they cost tokens in every conversation of an agent.
 #[derive(Debug)]
-pub struct ToolSpec {
+pub(crate) struct ToolSpec {
     pub task: Task,
     pub name: &'static str,
     description: &'static str,
@@ -18,7 +18,7 @@ pub struct ToolSpec {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Task {
+pub(crate) enum Task {
     Search,
     Read,
     /// Lists repositories, files, or the definitions of a file.
@@ -56,12 +56,12 @@ const fn required(name: &'static str, description: &'static str) -> Argument {
 }
 
 /// Some clients show an agent only this text until it asks for a tool.
-pub const INSTRUCTIONS: &str = "Indexed code search; use it in place of grep. If you know a name, `definitions` prints its \
+pub(crate) const INSTRUCTIONS: &str = "Indexed code search; use it in place of grep. If you know a name, `definitions` prints its \
     code and `references` its callers. If you can guess some text, `search` for it or a /regex/; \
     `then: \"definitions\"` adds the functions around it. Otherwise give `search` an English sentence, a log line or a \
     trace. Narrow with `repo:owner/name -is:test`. `list` \
     outlines a file, so that you can `read` only some lines. A note `stale` names repositories that may be outdated.";
-pub const LOCAL_INSTRUCTIONS: &str = "Your edits are found at once. After moving to another git worktree, give an absolute \
+pub(crate) const LOCAL_INSTRUCTIONS: &str = "Your edits are found at once. After moving to another git worktree, give an absolute \
     path (in a query or filter: `path:/absolute/folder`); later calls stay there.";
 
 const IMPLEMENTATIONS: &str = "implementations";
@@ -101,7 +101,7 @@ const LINES: Argument = text("lines", "E.g. 40-80");
 const AT: Argument = text("at", "`owner/name:path:LINE` with the name: follows imports and types");
 const FILTER: Argument = text("filter", "E.g. `repo:owner/name lang:go`");
 
-pub const TOOLS: [ToolSpec; 8] = [
+pub(crate) const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Search,
         name: "search",
@@ -207,7 +207,7 @@ pub const TOOLS: [ToolSpec; 8] = [
 ];
 
 impl ToolSpec {
-    pub fn tool(&self) -> Tool {
+    pub(crate) fn tool(&self) -> Tool {
         let properties = self.arguments.iter().map(|argument| {
             let schema = match argument.kind {
                 Kind::Text if argument.description.is_empty() => json!({"type": "string"}),
@@ -235,7 +235,7 @@ impl ToolSpec {
             .with_annotations(ToolAnnotations::new().read_only(true))
     }
 
-    pub fn arguments(&self, given: Option<JsonObject>) -> Result<Arguments, Failure> {
+    pub(crate) fn arguments(&self, given: Option<JsonObject>) -> Result<Arguments, Failure> {
         let (mut checked, mut unknown) = (Vec::new(), Vec::new());
         for (name, value) in given.unwrap_or_default() {
             let Some(argument) = self.arguments.iter().find(|argument| argument.name == name)
@@ -284,7 +284,7 @@ impl ToolSpec {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     checked: Vec<(&'static str, String)>,
     unknown: Vec<String>,
     /// The line that names the worktree to which the paths refer.
@@ -292,17 +292,17 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    pub fn ignored(&self) -> Option<String> {
+    pub(crate) fn ignored(&self) -> Option<String> {
         (!self.unknown.is_empty()).then(|| format!("ignored: {}", self.unknown.join(", ")))
     }
 
     /// Returns an argument. An empty one counts as missing, since some agents send all arguments.
-    pub fn text(&self, name: &str) -> Option<&str> {
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
         let found = self.checked.iter().find(|(other, _)| *other == name);
         found.map(|(_, text)| text.as_str()).filter(|text| !text.trim().is_empty())
     }
 
-    pub fn replace(&mut self, name: &'static str, text: String) {
+    pub(crate) fn replace(&mut self, name: &'static str, text: String) {
         self.checked.retain(|(other, _)| *other != name);
         self.checked.push((name, text));
     }
@@ -312,38 +312,38 @@ impl Arguments {
     }
 
     /// Lines around each match.
-    pub fn context(&self) -> u64 {
+    pub(crate) fn context(&self) -> u64 {
         self.number(CONTEXT.name).unwrap_or(0)
     }
 
-    pub fn before(&self) -> u64 {
+    pub(crate) fn before(&self) -> u64 {
         self.number(BEFORE.name).unwrap_or_else(|| self.context())
     }
 
     /// Returns the follow-up tool that the argument `then` names.
-    pub fn then(&self) -> Option<Task> {
+    pub(crate) fn then(&self) -> Option<Task> {
         let name = self.text(AFTER_SEARCH.name)?;
         TOOLS.iter().find(|tool| tool.name == name).map(|tool| tool.task)
     }
 
     /// `then` reads the code around the matching lines, in which copies may differ.
-    pub fn folds_copies(&self) -> bool {
+    pub(crate) fn folds_copies(&self) -> bool {
         self.text(COPIES.name).is_none() && self.then().is_none()
     }
 
-    pub fn wants_paths(&self) -> bool {
+    pub(crate) fn wants_paths(&self) -> bool {
         self.text(ONLY.name).is_some()
     }
 
-    pub fn wants_oldest_first(&self) -> bool {
+    pub(crate) fn wants_oldest_first(&self) -> bool {
         self.text(ORDER.name) == Some("oldest")
     }
 
-    pub fn wants_implementations(&self) -> bool {
+    pub(crate) fn wants_implementations(&self) -> bool {
         self.text(AFTER_DEFINITIONS.name) == Some(IMPLEMENTATIONS)
     }
 
-    pub fn tokens(&self) -> u64 {
+    pub(crate) fn tokens(&self) -> u64 {
         self.number(TOKENS.name).unwrap_or(DEFAULT_TOKENS)
     }
 }

@@ -19,7 +19,7 @@ const FILES_OF_SEARCH: usize = 50;
 
 /// The number of files on earlier pages, with a digest that detects changes to those files.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Cursor {
+pub(crate) struct Cursor {
     pub files: usize,
     digest: u64,
 }
@@ -51,7 +51,7 @@ enum Step {
     },
 }
 
-pub struct Candidates<'a> {
+pub(crate) struct Candidates<'a> {
     workspace: &'a Workspace,
     near: FileId,
     files: Vec<FileId>,
@@ -61,22 +61,22 @@ pub struct Candidates<'a> {
 
 impl<'a> Candidates<'a> {
     /// Starts with the file that contains the name and the file that defines it.
-    pub fn new(workspace: &'a Workspace, near: &FileId, origin: &FileId) -> Self {
+    pub(crate) fn new(workspace: &'a Workspace, near: &FileId, origin: &FileId) -> Self {
         let steps = [near, origin].map(|file| Step::Files(vec![file.clone()])).into();
         Self { workspace, near: near.clone(), files: Vec::new(), seen: HashSet::new(), steps }
     }
 
-    pub fn add_files(&mut self, files: Vec<FileId>) {
+    pub(crate) fn add_files(&mut self, files: Vec<FileId>) {
         self.steps.push_back(Step::Files(files));
     }
 
-    pub fn add_search(&mut self, query: FileSearch, preferred: Vec<Node>) {
+    pub(crate) fn add_search(&mut self, query: FileSearch, preferred: Vec<Node>) {
         self.steps.push_back(Step::Search { query, cursor: None, preferred });
     }
 
     /// Returns the known files from `position` on, and searches for more only if there are none. An empty slice marks
     /// the end of the list.
-    pub fn starting_at(&mut self, position: usize) -> &[FileId] {
+    pub(crate) fn starting_at(&mut self, position: usize) -> &[FileId] {
         while self.files.len() <= position
             && let Some(step) = self.steps.pop_front()
         {
@@ -120,7 +120,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// Returns the cursor for `position` in the list. `offset` is the byte offset of the name that is looked up.
-    pub fn cursor(&mut self, position: usize, offset: u32) -> Cursor {
+    pub(crate) fn cursor(&mut self, position: usize, offset: u32) -> Cursor {
         self.starting_at(position);
         let add = |digest, bytes: &[u8]| xxh3_64_with_seed(bytes, digest);
         let start = add(u64::from(offset), self.workspace.root(HOME).commit.as_bytes());

@@ -13,7 +13,7 @@ const OUTPUT_FOLDERS: [&str; 8] = ["dist", "build", "lib", "out", "esm", "es", "
 const CONDITIONS: [&str; 7] = ["source", "module", "require", "import", "default", "node", "types"];
 
 /// Returns paths relative to the manifest, in the order in which they are tried. `library_path` is Cargo's.
-pub fn entry_points(
+pub(crate) fn entry_points(
     import: &Import<'_>,
     manifest: &str,
     library_path: Option<String>,

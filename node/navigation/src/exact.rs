@@ -28,8 +28,8 @@ const MAX_DEFINITIONS_IN_FILE: usize = 100;
 const MAX_RELATED: usize = 5_000;
 
 /// The id of an upload, and the number of a block in it.
-pub type BlockKey = (Uuid, u32);
-pub type Block = Arc<dyn Any + Send + Sync>;
+pub(crate) type BlockKey = (Uuid, u32);
+pub(crate) type Block = Arc<dyn Any + Send + Sync>;
 
 /// The directory of a SCIP index, with its file numbers sorted by path.
 struct Listing {
@@ -68,7 +68,7 @@ impl Index {
 }
 
 #[derive(Clone)]
-pub struct Known {
+pub(crate) struct Known {
     index: Index,
     number: u32,
     block: Arc<Vec<Symbol>>,
@@ -76,15 +76,15 @@ pub struct Known {
 }
 
 impl Known {
-    pub fn symbol(&self) -> &Symbol {
+    pub(crate) fn symbol(&self) -> &Symbol {
         &self.block[self.at]
     }
 
-    pub fn defining_files(&self) -> Vec<FileId> {
+    pub(crate) fn defining_files(&self) -> Vec<FileId> {
         self.index.files(&self.symbol().defining_files)
     }
 
-    pub fn using_files(&self) -> Vec<FileId> {
+    pub(crate) fn using_files(&self) -> Vec<FileId> {
         self.index.files(&self.symbol().using_files)
     }
 
@@ -104,7 +104,7 @@ impl Known {
 
 /// How the symbol of a word relates to the wanted symbols, the closest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     Wanted,
     /// The references to a wanted symbol include those to this one.
     Related,
@@ -114,7 +114,7 @@ pub enum Verdict {
 }
 
 /// An occurrence of a name that is recorded in a SCIP index.
-pub struct Word {
+pub(crate) struct Word {
     pub range: Range<u32>,
     pub verdict: Verdict,
     pub is_definition: bool,
@@ -122,7 +122,7 @@ pub struct Word {
 
 type Document = Rc<(Index, Vec<Occurrence>)>;
 
-pub struct Indexes<'a> {
+pub(crate) struct Indexes<'a> {
     workspace: &'a Workspace,
     /// The uploads for each root of the workspace, in order of preference.
     uploads: RefCell<HashMap<u32, Rc<[Rc<Upload>]>>>,
@@ -132,7 +132,7 @@ pub struct Indexes<'a> {
 }
 
 impl<'a> Indexes<'a> {
-    pub fn new(workspace: &'a Workspace) -> Self {
+    pub(crate) fn new(workspace: &'a Workspace) -> Self {
         Self {
             workspace,
             uploads: RefCell::default(),
@@ -212,7 +212,7 @@ impl<'a> Indexes<'a> {
     }
 
     /// Returns the signature and documentation of a symbol.
-    pub fn hover(&self, known: &Known) -> Option<String> {
+    pub(crate) fn hover(&self, known: &Known) -> Option<String> {
         let Symbol { hover, defining_files, .. } = known.symbol();
         if !hover.is_empty() {
             return Some(hover.clone());
@@ -254,7 +254,7 @@ impl<'a> Indexes<'a> {
     }
 
     /// Returns the word at an offset, with its symbols.
-    pub fn at(&self, file: &FileId, offset: u32) -> Option<(Range<u32>, Vec<Known>)> {
+    pub(crate) fn at(&self, file: &FileId, offset: u32) -> Option<(Range<u32>, Vec<Known>)> {
         let document = self.document(file)?;
         let (index, occurrences) = &*document;
         let here = occurrences.iter().filter(|one| one.range.contains(&offset));
@@ -265,7 +265,7 @@ impl<'a> Indexes<'a> {
     }
 
     /// Returns the occurrences in a file that have the text `name` or refer to a wanted symbol, in order.
-    pub fn words(&self, file: &FileId, name: &str, wanted: &[Known]) -> Option<Vec<Word>> {
+    pub(crate) fn words(&self, file: &FileId, name: &str, wanted: &[Known]) -> Option<Vec<Word>> {
         let (document, source) = (self.document(file)?, self.workspace.source(file)?);
         let (index, occurrences) = &*document;
         let own = wanted.iter().filter(|known| known.index.upload.id == index.upload.id);
@@ -308,7 +308,7 @@ impl<'a> Indexes<'a> {
 
     /// Returns the ranges in a file that define the symbol. If the file has changed since the upload, each definition
     /// is located by the text of its line.
-    pub fn definitions_in(&self, known: &Known, file: &FileId) -> Vec<Range<u32>> {
+    pub(crate) fn definitions_in(&self, known: &Known, file: &FileId) -> Vec<Range<u32>> {
         let find = || {
             let (now, index) = (self.workspace.source(file)?, &known.index);
             let then = self.indexed_source(index, file)?;
@@ -328,7 +328,7 @@ impl<'a> Indexes<'a> {
     }
 
     /// Returns the symbols in one of the lists of `known`.
-    pub fn related(&self, known: &Known, numbers: &[u32]) -> impl Iterator<Item = Known> {
+    pub(crate) fn related(&self, known: &Known, numbers: &[u32]) -> impl Iterator<Item = Known> {
         if numbers.len() > MAX_RELATED {
             let message = format!("only {MAX_RELATED} implementations of a symbol are followed");
             self.workspace.limit_reached(&message);

@@ -21,12 +21,12 @@ use super::workspace::{FileSearch, HOME, Workspace};
 const RESOLVER_TIME: Duration = Duration::from_secs(10);
 /// Maximum number of files in other repositories that are checked for the definition of an external symbol.
 const MAX_EXTERNAL_FILES: usize = 20;
-pub const MAX_HITS: usize = 5_000;
+pub(crate) const MAX_HITS: usize = 5_000;
 /// For each file on a page of references, the resolver's limits on searches and on files both grow by this number.
 const LIMITS_PER_FILE: usize = 4;
 
 #[derive(Clone)]
-pub struct Hit {
+pub(crate) struct Hit {
     pub file: FileId,
     pub range: Range<u32>,
     pub confidence: Confidence,
@@ -36,7 +36,7 @@ pub struct Hit {
 }
 
 impl Hit {
-    pub fn new(
+    pub(crate) fn new(
         file: &FileId,
         range: Range<u32>,
         confidence: Confidence,
@@ -61,11 +61,11 @@ impl From<Definition> for Hit {
 }
 
 /// Returns what is left of the resolver's confidence if a SCIP index names another symbol, but no definition of it.
-pub fn doubted(confidence: Confidence) -> Confidence {
+pub(crate) fn doubted(confidence: Confidence) -> Confidence {
     if confidence == Confidence::Sure { Confidence::Likely } else { Confidence::SameName }
 }
 
-pub struct Subject<'a> {
+pub(crate) struct Subject<'a> {
     pub name: String,
     /// Empty unless a SCIP index knows the name.
     pub symbols: Vec<Known>,
@@ -79,7 +79,7 @@ pub struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     /// Returns the first name that is found at one of these byte offsets.
-    pub fn at(
+    pub(crate) fn at(
         workspace: &'a Workspace,
         file: FileId,
         offsets: &[u32],
@@ -101,7 +101,7 @@ impl<'a> Subject<'a> {
     }
 
     /// Returns the results, highest confidence first, and the cursor of the next page.
-    pub fn find(
+    pub(crate) fn find(
         &mut self,
         lookup: Lookup,
         page: Page,

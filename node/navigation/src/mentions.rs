@@ -15,12 +15,12 @@ const COMPONENTS: [&str; 3] = ["Astro", "Svelte", "Vue"];
 const TEMPLATES: [&str; 5] =
     ["ASP.NET", "Glimmer JS", "Glimmer TS", "Groovy Server Pages", "Java Server Pages"];
 
-pub fn is_template(language: Language) -> bool {
+pub(crate) fn is_template(language: Language) -> bool {
     language.language_type() == LanguageType::Markup || TEMPLATES.contains(&language.name())
 }
 
 /// Returns the occurrences of a name as a whole word, except in comments and in the scripts of a component.
-pub fn mentions(source: &Source, name: &str) -> Vec<Range<u32>> {
+pub(crate) fn mentions(source: &Source, name: &str) -> Vec<Range<u32>> {
     let (text, language) = (&source.text, source.language.map_or("", Language::name));
     let colours = snippet_colours(language, text.as_bytes()).into_iter();
     let comments = colours.filter(|(_, style)| *style == Style::Comment);

@@ -12,12 +12,12 @@ use crate::source::Source;
 use crate::workspace::SourceKey;
 
 /// Number of slots for lookups; each holds a thread and its files.
-pub const CONCURRENT: u64 = 8;
+pub(crate) const CONCURRENT: u64 = 8;
 const SOURCE_CACHE_BYTES: usize = 128 << 20;
 const BLOCK_CACHE_BYTES: usize = 128 << 20;
 
 /// The server, the concurrency limit and the caches that all lookups on a node share.
-pub struct Navigator {
+pub(crate) struct Navigator {
     pub state: Arc<ServerState>,
     pub lookups: Admission,
     pub sources: Memory<SourceKey, Arc<Source>>,
@@ -25,7 +25,7 @@ pub struct Navigator {
 }
 
 impl Navigator {
-    pub fn new(state: Arc<ServerState>) -> Self {
+    pub(crate) fn new(state: Arc<ServerState>) -> Self {
         let patience = Duration::from_secs(state.config.search_queue_seconds);
         Self {
             state,

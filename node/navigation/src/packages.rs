@@ -266,6 +266,6 @@ impl Workspace {
 }
 
 /// Leaves out forks and vendored files, of which there can be enough to fill a page.
-pub fn originals() -> [Node; 2] {
+pub(crate) fn originals() -> [Node; 2] {
     [Node::Filter(Filter::Fork(Inclusion::No)), Node::Not(Box::new(Node::Filter(Filter::Vendored)))]
 }

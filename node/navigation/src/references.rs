@@ -19,15 +19,15 @@ use super::terms::{folder_of, has_word};
 use super::workspace::{FileSearch, HOME};
 
 /// [`Page::bytes`] for a first page that must return quickly.
-pub const QUICK_PAGE_BYTES: usize = 96 << 10;
-pub const PAGE_BYTES: usize = 4 << 20;
+pub(crate) const QUICK_PAGE_BYTES: usize = 96 << 10;
+pub(crate) const PAGE_BYTES: usize = 4 << 20;
 /// Time limit for a page. It is shorter than the resolver's time limit.
 const PAGE_TIME: Duration = Duration::from_secs(5);
 /// The first page always includes the file with the name and the file with its definition, regardless of the limits.
 const FIRST_FILES: usize = 2;
 
 #[derive(Clone, Copy)]
-pub struct Page {
+pub(crate) struct Page {
     pub cursor: Option<Cursor>,
     pub files: usize,
     /// Limit on the bytes of the page's files and, separately, on the work of resolving their names. Cached files count
@@ -36,7 +36,7 @@ pub struct Page {
 }
 
 impl<'a> Subject<'a> {
-    pub fn references(&mut self, page: Page) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
+    pub(crate) fn references(&mut self, page: Page) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
         // In files without a SCIP index, names are resolved by syntax and compared with this definition.
         let exact = self.exact_definitions().into_iter().next();
         let target = exact

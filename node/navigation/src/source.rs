@@ -12,7 +12,7 @@ const MAX_BEFORE: usize = 200;
 /// Estimated memory of a source besides its text, lines and names.
 const SOURCE_BYTES: usize = 512;
 
-pub struct Source {
+pub(crate) struct Source {
     pub text: String,
     /// Git object id.
     pub object: String,
@@ -23,7 +23,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub fn parse(path: &str, object: String, text: String) -> Self {
+    pub(crate) fn parse(path: &str, object: String, text: String) -> Self {
         let language = detect(path.as_bytes(), text.as_bytes());
         let parsed = language.and_then(|one| ParsedFile::parse(one, text.as_bytes()).ok());
         let starts = text.match_indices('\n').map(|(at, _)| at as u32 + 1);
@@ -33,35 +33,35 @@ impl Source {
     }
 
     /// Returns the estimated memory use, in bytes.
-    pub fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let parsed = self.parsed.as_ref().map_or(0, |parsed| parsed.size());
         SOURCE_BYTES + self.text.len() + size_of_val(self.line_starts.as_slice()) + parsed
     }
 
-    pub fn lines(&self) -> usize {
+    pub(crate) fn lines(&self) -> usize {
         self.line_starts.len()
     }
 
     /// Returns the offset and the text of a 1-based line.
-    pub fn line(&self, number: u32) -> Option<(u32, &str)> {
+    pub(crate) fn line(&self, number: u32) -> Option<(u32, &str)> {
         let start = *self.line_starts.get((number as usize).checked_sub(1)?)?;
         let end = self.line_starts.get(number as usize).map_or(self.text.len(), |at| *at as usize);
         Some((start, self.text[start as usize..end].trim_end_matches(['\r', '\n'])))
     }
 
-    pub fn slice(&self, range: &Range<u32>) -> &str {
+    pub(crate) fn slice(&self, range: &Range<u32>) -> &str {
         self.text.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
 
     /// Returns the 1-based line and column of an offset.
-    pub fn position(&self, offset: u32) -> (u32, u32) {
+    pub(crate) fn position(&self, offset: u32) -> (u32, u32) {
         let line = self.line_starts.partition_point(|start| *start <= offset);
         let before = self.slice(&(self.line_starts[line - 1]..offset));
         (line as u32, before.chars().count() as u32 + 1)
     }
 
     /// Returns a line; a long line is truncated around the given offset.
-    pub fn excerpt(&self, number: u32, around: u32) -> Option<String> {
+    pub(crate) fn excerpt(&self, number: u32, around: u32) -> Option<String> {
         let (start, line) = self.line(number)?;
         let at = around.saturating_sub(start) as usize;
         let first = line.floor_char_boundary(at.saturating_sub(MAX_BEFORE));
@@ -72,7 +72,7 @@ impl Source {
 
     /// Maps a range to another version of the file by finding the text of its line there. Returns `None` unless that
     /// line occurs equally often in both versions.
-    pub fn moved_to(&self, other: &Self, range: &Range<u32>) -> Option<Range<u32>> {
+    pub(crate) fn moved_to(&self, other: &Self, range: &Range<u32>) -> Option<Range<u32>> {
         let (start, text) = self.line(self.position(range.start).0)?;
         let copies = |source: &Self| -> Vec<u32> {
             let lines = (1..).map_while(|number| source.line(number));

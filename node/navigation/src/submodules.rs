@@ -12,10 +12,14 @@ use super::workspace::Root;
 const MAX_PINNED: usize = 32;
 
 /// The pinned commits by the names of their repositories; `None` if the default branch must stand in.
-pub type Pins = BTreeMap<String, Option<String>>;
+pub(crate) type Pins = BTreeMap<String, Option<String>>;
 
 /// A repository that is included several times gets its first and outermost commit.
-pub async fn pins(api: &InProcess, home: &Root, reads_history: bool) -> Result<Pins, Problem> {
+pub(crate) async fn pins(
+    api: &InProcess,
+    home: &Root,
+    reads_history: bool,
+) -> Result<Pins, Problem> {
     let (mut pins, own) = (Pins::new(), &home.repository.name);
     let mut next = VecDeque::from(api.submodules(own, &home.commit).await?);
     while let Some(one) = next.pop_front() {

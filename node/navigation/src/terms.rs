@@ -40,16 +40,16 @@ fn regex(scope: Scope, source: String) -> Node {
     })
 }
 
-pub fn has_word(name: &str) -> Node {
+pub(crate) fn has_word(name: &str) -> Node {
     regex(Scope::Content, whole_word(name))
 }
 
-pub fn defines(name: &str) -> Node {
+pub(crate) fn defines(name: &str) -> Node {
     regex(Scope::Symbol { container: None }, whole_name(name))
 }
 
 /// Matches at least the files that declare a subtype of one of these types.
-pub fn declares_subtype(language: Option<Language>, names: &[String]) -> Node {
+pub(crate) fn declares_subtype(language: Option<Language>, names: &[String]) -> Node {
     let names = Vec::from_iter(names.iter().map(|name| whole_word(name))).join("|");
     let source = match language.map_or("", Language::name) {
         "Python" => format!(r"class\s+\w+\s*[(\[][^)]*(?:{names})"),
@@ -72,7 +72,7 @@ pub fn declares_subtype(language: Option<Language>, names: &[String]) -> Node {
 }
 
 /// Matches at least the manifests that declare a package with one of these normalized names.
-pub fn declares_package(ecosystem: Ecosystem, names: &[String]) -> Node {
+pub(crate) fn declares_package(ecosystem: Ecosystem, names: &[String]) -> Node {
     let names = any_of(names);
     let source = match ecosystem {
         Ecosystem::Go => format!(r#"(?i)module[\s("]+{names}(?:["\s]|\/\/|$)"#),
@@ -89,30 +89,30 @@ fn any_of(texts: &[impl AsRef<str>]) -> String {
     format!("(?:{})", Vec::from_iter(texts.iter().map(|text| escaped(text.as_ref()))).join("|"))
 }
 
-pub fn file_named(names: &[&str]) -> Node {
+pub(crate) fn file_named(names: &[&str]) -> Node {
     path_matches(format!(r"(?:^|\/){}$", any_of(names)))
 }
 
 /// Matches the files with these names in the folders that contain a path.
-pub fn file_around(path: &str, names: &[&str]) -> Node {
+pub(crate) fn file_around(path: &str, names: &[&str]) -> Node {
     let folders: Vec<&str> = path.match_indices('/').map(|(at, _)| &path[..=at]).collect();
     let folder = if folders.is_empty() { String::new() } else { any_of(&folders) + "?" };
     path_matches(format!("^{folder}{}$", any_of(names)))
 }
 
-pub fn path_matches(source: String) -> Node {
+pub(crate) fn path_matches(source: String) -> Node {
     regex(Scope::Path, source)
 }
 
 /// Matches the files in and below the folder of a path, unless that is the root.
-pub fn folder_of(path: &str) -> Option<Node> {
+pub(crate) fn folder_of(path: &str) -> Option<Node> {
     path.rsplit_once('/').map(|(folder, _)| path_matches(format!("^{}\\/", escaped(folder))))
 }
 
-pub fn repository(name: &str) -> Node {
+pub(crate) fn repository(name: &str) -> Node {
     Node::Filter(Filter::Repository(NameMatch::Exact(name.to_owned())))
 }
 
-pub fn revision(name: &str) -> Node {
+pub(crate) fn revision(name: &str) -> Node {
     Node::Filter(Filter::Revision(NameMatch::Exact(name.to_owned())))
 }

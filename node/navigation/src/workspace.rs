@@ -50,14 +50,14 @@ const SEARCH_BYTES: usize = 6 << 10;
 /// Maximum number of repositories that are searched at another revision, as their default branch is not indexed.
 const MAX_SUBSTITUTES: usize = 32;
 /// Index of the [`Root`] in which the lookup starts.
-pub const HOME: u32 = 0;
+pub(crate) const HOME: u32 = 0;
 
 /// The repository, path and object id of a file. The id alone is not a safe key, because a repository may refer to an
 /// object that only another repository has.
-pub type SourceKey = (RepositoryId, Arc<str>, String);
+pub(crate) type SourceKey = (RepositoryId, Arc<str>, String);
 
 /// A repository at the revision that is searched.
-pub struct Root {
+pub(crate) struct Root {
     pub repository: CheckedRepository,
     pub revision: String,
     pub commit: String,
@@ -65,18 +65,18 @@ pub struct Root {
 
 /// A search for the files that satisfy all conditions.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct FileSearch {
+pub(crate) struct FileSearch {
     pub conditions: Vec<Node>,
     pub select: Option<Select>,
     pub result_type: ResultType,
 }
 
 impl FileSearch {
-    pub fn new(conditions: impl IntoIterator<Item = Node>) -> Self {
+    pub(crate) fn new(conditions: impl IntoIterator<Item = Node>) -> Self {
         Self::default().and(conditions)
     }
 
-    pub fn and(&self, more: impl IntoIterator<Item = Node>) -> Self {
+    pub(crate) fn and(&self, more: impl IntoIterator<Item = Node>) -> Self {
         let mut search = self.clone();
         search.conditions.extend(more);
         search
@@ -89,7 +89,7 @@ impl FileSearch {
     }
 }
 
-pub struct Workspace {
+pub(crate) struct Workspace {
     pub navigator: Arc<Navigator>,
     caller: Arc<Actor>,
     api: InProcess,
@@ -111,7 +111,7 @@ pub struct Workspace {
 }
 
 #[derive(Clone, Default)]
-pub struct FilePage {
+pub(crate) struct FilePage {
     /// With `select:symbol`, a file is listed with the kind of each of its symbols.
     pub files: Vec<(FileId, Option<SymbolKind>)>,
     pub next: Option<String>,
@@ -165,7 +165,7 @@ impl Fetched {
 }
 
 impl Workspace {
-    pub fn new(
+    pub(crate) fn new(
         navigator: Arc<Navigator>,
         caller: Arc<Actor>,
         api: InProcess,
@@ -192,11 +192,11 @@ impl Workspace {
         }
     }
 
-    pub fn root(&self, number: u32) -> Rc<Root> {
+    pub(crate) fn root(&self, number: u32) -> Rc<Root> {
         Rc::clone(&self.roots.borrow()[number as usize])
     }
 
-    pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
+    pub(crate) fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
         let items = item.map(str::to_owned).into_iter().collect();
         self.add_gap(Skipped {
             reason: reason.to_owned(),
@@ -206,7 +206,7 @@ impl Workspace {
         });
     }
 
-    pub fn limit_reached(&self, message: &str) {
+    pub(crate) fn limit_reached(&self, message: &str) {
         self.gap("limitReached", message, None);
     }
 
@@ -214,12 +214,12 @@ impl Workspace {
         add_gap(&mut self.gaps.borrow_mut(), gap);
     }
 
-    pub fn remove_gaps(&self, reason: &str) {
+    pub(crate) fn remove_gaps(&self, reason: &str) {
         self.gaps.borrow_mut().retain(|gap| gap.reason != reason);
     }
 
     /// Returns a file's path for a gap, with its repository unless that is [`HOME`].
-    pub fn name_of(&self, file: &FileId) -> String {
+    pub(crate) fn name_of(&self, file: &FileId) -> String {
         match file.root {
             HOME => file.path.to_string(),
             root => format!("{}:{}", self.root(root).repository.name, file.path),
@@ -227,17 +227,17 @@ impl Workspace {
     }
 
     /// Returns the commit at which a file is read. The index may be ahead of the catalog, which supplies the roots.
-    pub fn commit_of(&self, file: &FileId) -> String {
+    pub(crate) fn commit_of(&self, file: &FileId) -> String {
         let found = self.found.borrow().get(file).map(|(_, commit)| commit.clone());
         found.unwrap_or_else(|| self.root(file.root).commit.clone())
     }
 
-    pub fn gaps(&self) -> Vec<Skipped> {
+    pub(crate) fn gaps(&self) -> Vec<Skipped> {
         self.gaps.take()
     }
 
     /// Waits for a request, until the deadline or until the client disconnects.
-    pub fn wait<T>(&self, request: impl Future<Output = Result<T, Problem>>) -> Option<T> {
+    pub(crate) fn wait<T>(&self, request: impl Future<Output = Result<T, Problem>>) -> Option<T> {
         let answer = self.runtime.block_on(async {
             tokio::select! {
                 biased;
@@ -254,14 +254,14 @@ impl Workspace {
         None
     }
 
-    pub fn within(&self, root: u32) -> Vec<Node> {
+    pub(crate) fn within(&self, root: u32) -> Vec<Node> {
         let root = self.root(root);
         vec![repository(&root.repository.name), revision(&root.revision)]
     }
 
     /// Returns the scopes for all repositories except this root and [`HOME`]: first the submodules of [`HOME`] at their
     /// pinned commits, then the repositories without an indexed default branch, and last the default branches of the others.
-    pub fn outside(&self, root: u32) -> Vec<Vec<Node>> {
+    pub(crate) fn outside(&self, root: u32) -> Vec<Vec<Node>> {
         let roots = std::iter::once(HOME).chain((root != HOME).then_some(root));
         let mut names = Vec::from_iter(roots.map(|one| self.root(one).repository.name.clone()));
         let mut pinned = Vec::new();
@@ -335,22 +335,27 @@ impl Workspace {
         })
     }
 
-    pub fn is_submodule(&self, root: u32) -> bool {
+    pub(crate) fn is_submodule(&self, root: u32) -> bool {
         root != HOME && self.pins().contains_key(&self.root(root).repository.name)
     }
 
     /// Returns the work so far: the bytes of text loaded, plus [`SEARCH_BYTES`] for each search.
-    pub fn work(&self) -> usize {
+    pub(crate) fn work(&self) -> usize {
         self.work.get()
     }
 
     /// Returns the first page of a search. The result is cached for the rest of the lookup.
-    pub fn search_once(&self, search: &FileSearch, files: usize) -> FilePage {
+    pub(crate) fn search_once(&self, search: &FileSearch, files: usize) -> FilePage {
         let mut searches = self.searches.borrow_mut();
         searches.entry(search.clone()).or_insert_with(|| self.search(search, files, None)).clone()
     }
 
-    pub fn search(&self, search: &FileSearch, files: usize, cursor: Option<String>) -> FilePage {
+    pub(crate) fn search(
+        &self,
+        search: &FileSearch,
+        files: usize,
+        cursor: Option<String>,
+    ) -> FilePage {
         self.work.set(self.work.get() + SEARCH_BYTES);
         let largest = self.navigator.state.config.max_page_size;
         let mut parameters = SearchParameters {
@@ -418,7 +423,7 @@ impl Workspace {
         Some(roots.len() as u32 - 1)
     }
 
-    pub fn insert(&self, file: FileId, source: Option<Arc<Source>>) {
+    pub(crate) fn insert(&self, file: FileId, source: Option<Arc<Source>>) {
         if let Some(source) = &source {
             self.held_bytes.set(self.held_bytes.get() + source.size());
             self.work.set(self.work.get() + source.text.len());
@@ -426,19 +431,19 @@ impl Workspace {
         self.sources.borrow_mut().insert(file, source);
     }
 
-    pub fn is_loaded(&self, file: &FileId) -> bool {
+    pub(crate) fn is_loaded(&self, file: &FileId) -> bool {
         self.sources.borrow().contains_key(file)
     }
 
     /// Returns a file; `None` if its revision lacks it, or if it cannot be read.
-    pub fn source(&self, file: &FileId) -> Option<Arc<Source>> {
+    pub(crate) fn source(&self, file: &FileId) -> Option<Arc<Source>> {
         self.load(std::slice::from_ref(file), usize::MAX);
         self.sources.borrow().get(file)?.clone()
     }
 
     /// Reads and parses files concurrently, stopping before the first file that would exceed `max_bytes` of text.
     /// Returns the number of bytes loaded.
-    pub fn load(&self, files: &[FileId], max_bytes: usize) -> usize {
+    pub(crate) fn load(&self, files: &[FileId], max_bytes: usize) -> usize {
         let missing: Vec<&FileId> = files.iter().filter(|file| !self.is_loaded(file)).collect();
         if missing.is_empty() {
             return 0;
@@ -483,7 +488,7 @@ impl Workspace {
         Fetched::of(&self.navigator, repository, &file.path, read)
     }
 
-    pub fn source_at(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
+    pub(crate) fn source_at(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
         let repository = self.root(file.root).repository.id;
         let read = read(&self.navigator, &self.api, repository, &file.path, commit);
         let read = self.wait(async { Ok(read.await) })?;
@@ -492,7 +497,7 @@ impl Workspace {
 
     /// Returns whether a commit is in the history of an indexed revision. If that is unknown, records a gap and returns
     /// false.
-    pub fn has_commit(&self, root: u32, commit: &str) -> bool {
+    pub(crate) fn has_commit(&self, root: u32, commit: &str) -> bool {
         let root = self.root(root);
         root.repository.revisions.iter().any(|revision| revision.commit == commit)
             || self.wait(self.api.has_commit(&root.repository.id.to_string(), commit)) == Some(true)
@@ -512,7 +517,7 @@ impl Workspace {
 }
 
 /// Reads and parses a file. Also returns the name and the commit of the revision.
-pub async fn read(
+pub(crate) async fn read(
     navigator: &Navigator,
     api: &InProcess,
     repository: RepositoryId,

@@ -231,7 +231,7 @@ impl ForwardedActor {
 
 /// Marks an internal sub-request, which does not count against the caller's limits because its parent already did.
 #[derive(Clone, Copy, Debug)]
-pub struct Uncounted;
+pub(crate) struct Uncounted;
 
 /// Extracts the caller of a request.
 #[derive(Clone, Debug)]

@@ -79,7 +79,7 @@ impl Problem {
     }
 
     /// 503 for an incomplete search with `requireComplete`.
-    pub fn incomplete(skipped: Vec<Skipped>) -> Self {
+    pub(crate) fn incomplete(skipped: Vec<Skipped>) -> Self {
         let mut problem = Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
             INCOMPLETE,

@@ -26,7 +26,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Alert code: a term selects nothing that the caller may see.
 const MATCHES_NOTHING: &str = "matches-nothing";
 
-pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
+pub(crate) fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     let request = search.request;
     let is_empty = is_empty(answer);
     if request.cursor.is_some() {

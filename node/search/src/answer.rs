@@ -55,10 +55,10 @@ impl Sink for Answer {
 
 /// Collects results for the lists `related` and `corrected`, which name no pull request, submodule or dependency.
 #[derive(Debug, Default)]
-pub struct Collected(Vec<SearchResult>);
+pub(crate) struct Collected(Vec<SearchResult>);
 
 impl Collected {
-    pub fn take(self) -> Vec<SearchResult> {
+    pub(crate) fn take(self) -> Vec<SearchResult> {
         self.0
     }
 }

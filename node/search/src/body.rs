@@ -62,7 +62,7 @@ impl<T> Sender<T> {
         }
     }
 
-    pub fn try_send(&self, part: T) {
+    pub(crate) fn try_send(&self, part: T) {
         self.has_parts.notify_one();
         // The part is dropped if the channel is full, so callers use this only for optional parts.
         let _ = self.parts.try_send(part);

@@ -30,7 +30,7 @@ impl<'a> Place<'a> {
     }
 
     /// Returns whether the files may be versions of one file, although their contents differ.
-    pub fn may_be_version_of(self, other: Self) -> bool {
+    pub(crate) fn may_be_version_of(self, other: Self) -> bool {
         self.is_vendored_version_of(other) || self.is_in_namesake_of(other)
     }
 
@@ -83,12 +83,12 @@ pub(crate) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    pub fn new(search: Search<'a>) -> Self {
+    pub(crate) fn new(search: Search<'a>) -> Self {
         Self { search, forks: RefCell::default() }
     }
 
     /// Versions of one file on several branches are no copies.
-    pub fn are_copies(&self, one: &SearchResult, other: &SearchResult) -> bool {
+    pub(crate) fn are_copies(&self, one: &SearchResult, other: &SearchResult) -> bool {
         if one.path == other.path && one.repository_id == other.repository_id {
             return false;
         }
@@ -105,7 +105,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns whether a copy is the original, although another has a better rank.
-    pub fn is_original(&self, copy: &SearchResult, shown: &SearchResult) -> bool {
+    pub(crate) fn is_original(&self, copy: &SearchResult, shown: &SearchResult) -> bool {
         match [copy, shown].map(|one| is_vendored(one.path.as_bytes())) {
             [true, _] => false,
             [false, true] => true,

@@ -22,7 +22,7 @@ pub(crate) fn is_preferred(headers: &HeaderMap) -> bool {
 pub(crate) struct Frames(pub Writer);
 
 impl Frames {
-    pub fn end(mut self, rest: &SearchAnswer) {
+    pub(crate) fn end(mut self, rest: &SearchAnswer) {
         // A failure only means that the client has disconnected.
         if self.frame(END, &json(rest)).is_continue() {
             self.0.finish();

@@ -26,14 +26,14 @@ pub(crate) fn hide_statistics(explain: &mut Option<Explain>, found: u64) {
 }
 
 /// Passes results through, and reports their number as the progress instead of the engine's counters.
-pub struct Restricted<'a> {
+pub(crate) struct Restricted<'a> {
     sink: &'a mut dyn Sink,
     has_begun: bool,
     sent: u64,
 }
 
 impl<'a> Restricted<'a> {
-    pub fn new(sink: &'a mut dyn Sink) -> Self {
+    pub(crate) fn new(sink: &'a mut dyn Sink) -> Self {
         Self { sink, has_begun: false, sent: 0 }
     }
 

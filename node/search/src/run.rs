@@ -91,7 +91,7 @@ pub(crate) struct Next<'a> {
 
 impl Next<'_> {
     /// Runs the remaining stages, and then searches the shards of this node or its cluster.
-    pub fn run(self, request: &Request, sink: &mut dyn Sink) -> Outcome {
+    pub(crate) fn run(self, request: &Request, sink: &mut dyn Sink) -> Outcome {
         if let Some((stage, stages)) = self.stages.split_first() {
             return stage(self.typed.with(request), sink, Self { stages, ..self });
         }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 /// Limit of searches that wait for their clients without a slot. Each occupies a blocking thread. Further ones keep their
 /// slots, which count against their own callers.
-pub const MAX_SLOW_CLIENTS: usize = 96;
+pub(crate) const MAX_SLOW_CLIENTS: usize = 96;
 /// How long a search waits for its client before it gives up its slot.
 const RELEASE_AFTER: Duration = Duration::from_millis(100);
 
@@ -33,13 +33,13 @@ enum Slot {
 
 /// Gives this thread a slot until the guard is dropped.
 #[must_use]
-pub fn hold(permit: Permit) -> impl Drop {
+pub(crate) fn hold(permit: Permit) -> impl Drop {
     SLOT.set(Some(Slot::Held { _permit: permit }));
     scopeguard::guard((), |()| SLOT.set(None))
 }
 
 /// Waits for a client on a blocking thread. If the client is slow, another search gets the thread's slot.
-pub fn wait<T>(runtime: &Handle, client: impl Future<Output = T>) -> T {
+pub(crate) fn wait<T>(runtime: &Handle, client: impl Future<Output = T>) -> T {
     runtime.block_on(async {
         let mut client = pin!(client);
         if SLOT.with_borrow(|slot| matches!(slot, Some(Slot::Held { .. }))) {

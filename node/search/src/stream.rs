@@ -39,7 +39,7 @@ const BATCH_BYTES: usize = 128 << 10;
     (status = 429, description = "Too many searches run"),
     (status = 503, description = "`requireComplete` is set and the search is incomplete"),
 ))]
-pub async fn stream(
+pub(crate) async fn stream(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Parameters(asked): Parameters<SearchParameters>,

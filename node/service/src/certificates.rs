@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
 /// A renewal is overdue when only this share of a certificate's lifetime is left. cert-manager
 /// renews when a third is left.
-pub const RENEWAL_OVERDUE: f64 = 0.1;
+pub(crate) const RENEWAL_OVERDUE: f64 = 0.1;
 /// A time after the expiry of any certificate, as X.509 years have four digits.
 const FAR_FUTURE: Duration = Duration::from_secs(1 << 38);
 
@@ -30,7 +30,7 @@ pub enum Purpose {
 
 /// The time in which a certificate is valid, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Validity {
+pub(crate) struct Validity {
     pub begins: u64,
     pub ends: u64,
 }
@@ -38,7 +38,7 @@ pub struct Validity {
 impl Validity {
     /// Reads the validity period of a certificate. webpki exposes the period only in its errors, so
     /// this verifies the certificate at a time in the far past and in the far future.
-    pub fn of(
+    pub(crate) fn of(
         certificate: &CertificateDer<'static>,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Self, Error> {
@@ -68,7 +68,7 @@ impl Validity {
     }
 
     /// Returns the share of the lifetime that is left, from 1 to 0.
-    pub fn left(&self, now: u64) -> f64 {
+    pub(crate) fn left(&self, now: u64) -> f64 {
         let whole = self.ends.saturating_sub(self.begins).max(1);
         (self.ends.saturating_sub(now) as f64 / whole as f64).min(1.0)
     }

@@ -60,12 +60,12 @@ fn help_template(program: &clap::Command) -> String {
 
 /// Is parsed by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
 #[derive(Debug)]
-pub struct Cli {
+pub(super) struct Cli {
     pub command: Command,
 }
 
 impl Cli {
-    pub fn command() -> clap::Command {
+    pub(super) fn command() -> clap::Command {
         let group =
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
         let program =
@@ -86,7 +86,7 @@ impl Cli {
             .after_help(EXAMPLES)
     }
 
-    pub fn try_parse_from(
+    pub(super) fn try_parse_from(
         arguments: impl IntoIterator<Item: Into<OsString> + Clone>,
     ) -> Result<Self, clap::Error> {
         let matches = Self::command().try_get_matches_from(arguments)?;
@@ -98,7 +98,7 @@ impl Cli {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub(super) enum Command {
     /// Run the server.
     Serve(ServeArgs),
     /// Check whether a server is ready: status 0 if so, else 1.
@@ -156,7 +156,7 @@ Examples:
 
 /// Flags that override settings.
 #[derive(Debug, Args)]
-pub struct ConfigArgs {
+pub(super) struct ConfigArgs {
     /// Configuration file; default: `aeterna.toml` in the configuration folder, where it exists.
     #[arg(long, value_name = "FILE", env = aeterna_node_service::config::CONFIG_VARIABLE)]
     pub config: Option<PathBuf>,
@@ -176,13 +176,13 @@ pub struct ConfigArgs {
 
 impl ConfigArgs {
     /// Loads the settings, and prints their warnings.
-    pub fn load(&self) -> Result<Loaded, ConfigError> {
+    pub(super) fn load(&self) -> Result<Loaded, ConfigError> {
         let loaded = config::load(self.config.as_deref(), &self.values())?;
         loaded.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         Ok(loaded)
     }
 
-    pub fn values(&self) -> Vec<FlagValue> {
+    pub(super) fn values(&self) -> Vec<FlagValue> {
         let own = [
             ("--listen", "listen", &self.listen),
             ("--data", "data", &self.data),
@@ -213,7 +213,7 @@ pub(super) fn key_and_value(text: &str) -> Result<(String, String), String> {
 #[command(after_help = "Examples:
   aeterna serve --index .
   aeterna serve --listen 127.0.0.1:0 --data /tmp/aeterna --index https://example.com/owner/name")]
-pub struct ServeArgs {
+pub(super) struct ServeArgs {
     #[command(flatten)]
     pub config: ConfigArgs,
     /// Repository, folder or folder of clones to index, or to sync if it is already indexed; repeatable.
@@ -228,7 +228,7 @@ pub struct ServeArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct StopArgs {
+pub(super) struct StopArgs {
     #[command(flatten)]
     pub config: ConfigArgs,
     /// Stop your local server, which `grep`, `open` and `--local` have started.
@@ -237,7 +237,7 @@ pub struct StopArgs {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum ConfigCommand {
+pub(super) enum ConfigCommand {
     /// Print the effective value and source of every setting; secrets are masked.
     #[command(
         after_help = "The output is a valid configuration file.\n\nExample:\n  aeterna config show --set search.page_size=100"

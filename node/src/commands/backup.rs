@@ -20,7 +20,7 @@ const MAX_DRILL_AGE: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Name of the drill's row in the table of backups.
 const DRILL: &str = "drill";
 
-pub async fn run(args: &BackupStatusArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(args: &BackupStatusArgs) -> Result<Exit, CommandError> {
     let cold = storage::open(&args.config)?;
     let backups = cold.last_backups().await.map_err(CommandError::other)?;
     let now = SystemTime::now();

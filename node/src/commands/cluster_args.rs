@@ -10,7 +10,7 @@ use super::args::ConfigArgs;
 use super::import::ClusterImportArgs;
 
 #[derive(Debug, Subcommand)]
-pub enum ClusterCommand {
+pub(super) enum ClusterCommand {
     /// Run a cluster of several nodes on this machine.
     Dev(ClusterDevArgs),
     /// Show cluster status. Exit status: 0 healthy, 1 degraded, 2 unavailable.
@@ -33,7 +33,7 @@ Examples:
   aeterna cluster recover --config node.toml --dry-run   show the plan
   aeterna cluster recover --config node.toml             recover; then start this node and the others"
 )]
-pub struct ClusterRecoverArgs {
+pub(super) struct ClusterRecoverArgs {
     /// Node whose disk is permanently lost; name every such voter.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
@@ -59,7 +59,7 @@ Examples:
   aeterna cluster dev --demo                         see a cluster survive the loss of a node
   aeterna cluster dev --nodes 5 --dir /tmp/cluster   run a cluster for your own repositories"
 )]
-pub struct ClusterDevArgs {
+pub(super) struct ClusterDevArgs {
     /// Run a temporary cluster with replicas and sample code, and print commands to try.
     #[arg(long, conflicts_with_all = ["dir", "shards"])]
     pub demo: bool,
@@ -78,7 +78,7 @@ pub struct ClusterDevArgs {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum BackupCommand {
+pub(super) enum BackupCommand {
     /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours
     /// and no drill or one within 8 days, 1 otherwise, 2 could not be determined.
     Status(BackupStatusArgs),
@@ -88,7 +88,7 @@ pub enum BackupCommand {
 #[command(
     after_help = "Reads cold storage directly, with a node's configuration. `aeterna docs recovery` describes backups."
 )]
-pub struct BackupStatusArgs {
+pub(super) struct BackupStatusArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
@@ -97,7 +97,7 @@ pub struct BackupStatusArgs {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum StorageCommand {
+pub(super) enum StorageCommand {
     /// Check that cold storage is complete. Exit status: 0 complete, 1 files are missing or damaged,
     /// 2 could not be determined.
     Verify(StorageVerifyArgs),
@@ -112,7 +112,7 @@ Examples:
   aeterna code-search storage verify --config /etc/aeterna.toml
   aeterna code-search storage verify --full --set cold_storage.path=/tmp/cluster/cold"
 )]
-pub struct StorageVerifyArgs {
+pub(super) struct StorageVerifyArgs {
     /// Verify checksums, not only sizes.
     #[arg(long)]
     pub full: bool,

@@ -28,7 +28,7 @@ if [ "$funcstack[1]" = "_aeterna" ]; then
 fi
 "#;
 
-pub fn print_script(shell: Shell) -> Result<Exit, CommandError> {
+pub(super) fn print_script(shell: Shell) -> Result<Exit, CommandError> {
     let shells = Shells::builtins();
     let name = shell.to_string();
     let completer = shells
@@ -44,7 +44,7 @@ pub fn print_script(shell: Shell) -> Result<Exit, CommandError> {
 }
 
 /// Answers a completion request. Returns false if the program was not called for completion.
-pub fn answer() -> bool {
+pub(super) fn answer() -> bool {
     let folder = std::env::current_dir().ok();
     let program = CompleteEnv::with_factory(|| with_names(Cli::command())).var(VARIABLE);
     // An error message would garble the prompt.

@@ -18,7 +18,7 @@ const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How much longer than the server's shutdown timeout `stop` waits.
 const STOP_GRACE: Duration = Duration::from_secs(5);
 
-pub async fn healthcheck(args: &ConfigArgs) -> Result<Exit, CommandError> {
+pub(super) async fn healthcheck(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let (facts, _) = match running_server(args)? {
         Ok(found) => found,
         Err(reason) => return Ok(not_ready(&reason)),
@@ -43,7 +43,7 @@ fn not_ready(reason: &str) -> Exit {
 }
 
 /// Stops the server, and returns when it has no work left.
-pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
+pub(super) async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let (facts, limit) = running_server(args)?.map_err(CommandError::Other)?;
     let url = format!("{}/internal/shutdown", api(&facts)?);
     let response = send(Method::POST, &url, limit + STOP_GRACE).await;

@@ -63,7 +63,7 @@ struct Process {
     ended: bool,
 }
 
-pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
     match &args.dir {
         Some(folder) if !args.demo => run_in(args, folder, None).await,
         _ => run_demo(args).await,

@@ -32,7 +32,7 @@ impl TypedValueParser for PageName {
     }
 }
 
-pub fn run(page: Option<&str>) -> Result<Exit, CommandError> {
+pub(super) fn run(page: Option<&str>) -> Result<Exit, CommandError> {
     let Some(name) = page else {
         let listed = PAGES.iter().filter(|page| page.section.is_some());
         let rows = listed.map(|page| [page.name, page.title()].map(str::to_owned));

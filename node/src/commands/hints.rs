@@ -11,7 +11,7 @@ use super::args::{Cli, PREFIX};
 /// Maximum number of commands that are suggested for one word.
 const MAX_COMMANDS: usize = 3;
 
-pub fn improved(mut error: Error, arguments: &[OsString]) -> Error {
+pub(super) fn improved(mut error: Error, arguments: &[OsString]) -> Error {
     if error.get(ContextKind::Usage).is_none() {
         return error;
     }

@@ -41,7 +41,7 @@ Examples:
   aeterna cluster import /var/lib/aeterna --config node.toml --dry-run
   aeterna cluster import /var/lib/aeterna --config node.toml --from-config /etc/aeterna/aeterna.toml"
 )]
-pub struct ClusterImportArgs {
+pub(super) struct ClusterImportArgs {
     /// Data folder of the stopped server.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -61,7 +61,7 @@ pub struct ClusterImportArgs {
     config: ConfigArgs,
 }
 
-pub fn run(args: &ClusterImportArgs) -> Result<Exit, CommandError> {
+pub(super) fn run(args: &ClusterImportArgs) -> Result<Exit, CommandError> {
     // Cold storage may be a folder of this machine.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     let runtime = tokio::runtime::Runtime::new()?;

@@ -27,7 +27,7 @@ use self::args::{Cli, Command, ConfigArgs, ConfigCommand};
 use self::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};
 use crate::serve::{self, ServeError, ServeOptions, orphans, output};
 
-pub fn main() -> ExitCode {
+pub(crate) fn main() -> ExitCode {
     if completion::answer() {
         return ExitCode::SUCCESS;
     }

@@ -10,14 +10,14 @@ use parking_lot::Mutex;
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// Dropping it removes the bar.
-pub struct Progress {
+pub(super) struct Progress {
     bar: Option<ProgressBar>,
     line: Mutex<Instant>,
     unit: &'static str,
 }
 
 impl Progress {
-    pub fn new(unit: &'static str) -> Self {
+    pub(super) fn new(unit: &'static str) -> Self {
         let bar = io::stderr().is_terminal().then(|| {
             let template = ["{spinner} {msg} [{bar:20}] {pos} of {len} ", unit].concat();
             let style = ProgressStyle::with_template(&template)
@@ -27,7 +27,7 @@ impl Progress {
         Self { bar, line: Mutex::new(Instant::now()), unit }
     }
 
-    pub fn update(&self, done: u64, total: u64, message: String) {
+    pub(super) fn update(&self, done: u64, total: u64, message: String) {
         if let Some(bar) = &self.bar {
             bar.set_length(total);
             bar.set_position(done);

@@ -15,7 +15,7 @@ use clap::{Arg, Args, Command};
 ///
 /// # Errors
 /// When a word with one dash has the name of a long flag, and is therefore ambiguous.
-pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> {
+pub(super) fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> {
     let named = |at: usize, name: &str| arguments.get(at).is_some_and(|word| word == name);
     let start = match (named(1, "search"), named(1, "code-search") && named(2, "search")) {
         (true, _) => 2,

@@ -14,7 +14,7 @@ use reqwest::Method;
 
 use super::cluster_args::ClusterRecoverArgs;
 
-pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     if !args.lost.is_empty() {
         return recover_running_node(args).await;
     }

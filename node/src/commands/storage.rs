@@ -23,7 +23,7 @@ struct Report<'a> {
     audit: &'a Audit,
 }
 
-pub async fn run(args: &StorageVerifyArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(args: &StorageVerifyArgs) -> Result<Exit, CommandError> {
     let cold = open(&args.config)?;
     let depth = if args.full { Depth::Contents } else { Depth::Sizes };
     let progress = Progress::new("shards and mirrors");

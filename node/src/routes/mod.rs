@@ -17,14 +17,14 @@ use crate::manual::PAGES;
 use crate::mcp;
 
 /// The components of a server that have both routes and background work.
-pub struct Components {
+pub(crate) struct Components {
     pub state: Arc<ServerState>,
     pub forges: Arc<Forges>,
     pub alerts: Arc<Alerts>,
 }
 
 impl Components {
-    pub fn new(state: Arc<ServerState>) -> Self {
+    pub(crate) fn new(state: Arc<ServerState>) -> Self {
         let (manager, stop) = (Arc::clone(&state.manager), state.stop.asked.clone());
         let forges = Forges::new(manager, state.cluster.clone(), &state.config, stop);
         let forges = forges.with_access(Arc::clone(&state.access));
@@ -41,7 +41,7 @@ impl Components {
     }
 
     /// Returns the routes of the API, the pages and the MCP server.
-    pub fn router(&self) -> Router {
+    pub(crate) fn router(&self) -> Router {
         let state = &self.state;
         let api = aeterna_node_http::api(self.described(), state);
         let pages = aeterna_node_web::pages(api.clone(), state, PAGES);

@@ -28,7 +28,7 @@ const MAX_UNCHANGED_READS: u32 = 40;
 /// Time limit for releasing the database during shutdown.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub struct DatabaseLock {
+pub(super) struct DatabaseLock {
     catalog: Catalog,
     start: Uuid,
     counting: JoinHandle<()>,
@@ -41,7 +41,7 @@ impl DatabaseLock {
     /// # Errors
     ///
     /// [`ServeError::Database`] when another server holds it.
-    pub async fn take(
+    pub(super) async fn take(
         config: &Config,
         folders: &FolderLocks,
         starting: &Starting,
@@ -83,7 +83,7 @@ impl DatabaseLock {
         Ok(Some(Self { catalog, start: new.start, counting }))
     }
 
-    pub async fn leave(self) {
+    pub(super) async fn leave(self) {
         self.counting.abort();
         let left = timeout(RELEASE_TIMEOUT, self.catalog.release_database(self.start)).await;
         if !matches!(left, Ok(Ok(()))) {

@@ -45,7 +45,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("Scala", "def main lang:scala"),
 ];
 
-pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
+pub(super) async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
     let sources = tokio::task::spawn_blocking(move || {
         Vec::from_iter(urls.iter().flat_map(|url| clones::sources(url)))
     });

@@ -42,7 +42,7 @@ const DATA_ENTRIES: [&str; 10] = [
 const LOCK_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, thiserror::Error)]
-pub enum FolderError {
+pub(crate) enum FolderError {
     /// The folder has no marker file, and contains files of another program.
     #[error(
         "{path} contains unrelated files: {found}; choose another folder with {setting}, or create an empty file \
@@ -105,14 +105,14 @@ struct Database {
 
 /// The locks on a server's folders, released on drop.
 #[derive(Debug)]
-pub struct FolderLocks {
+pub(crate) struct FolderLocks {
     files: Vec<File>,
     server: Uuid,
 }
 
 impl FolderLocks {
     /// Locks and closes the folders of a server, and marks those that have no marker file yet.
-    pub async fn take(config: &Config, own: &OwnFiles) -> Result<Self, FolderError> {
+    pub(crate) async fn take(config: &Config, own: &OwnFiles) -> Result<Self, FolderError> {
         let base_path = config.base_path.clone();
         let setting = if base_path.starts_with(&config.data) { "--data" } else { "`base_path`" };
         let database = config.manager().database.sqlite_path();
@@ -138,12 +138,12 @@ impl FolderLocks {
     }
 
     /// Returns the identity of the server, which is stored in the marker files of its folders.
-    pub fn server(&self) -> Uuid {
+    pub(crate) fn server(&self) -> Uuid {
         self.server
     }
 
     /// Locks and closes the folder of `aeterna cluster dev`.
-    pub async fn take_dir(path: &Path) -> Result<Self, FolderError> {
+    pub(crate) async fn take_dir(path: &Path) -> Result<Self, FolderError> {
         let folder =
             Folder { path: path.to_owned(), purpose: Purpose::DevCluster, setting: "--dir" };
         let taken = Self::take_all(vec![folder], None).await?;
@@ -380,7 +380,7 @@ impl Folder {
 }
 
 /// Returns whether a path, which need not exist, is an entry or lies below it.
-pub fn leads_to(entry: &Path, path: &Path) -> bool {
+pub(crate) fn leads_to(entry: &Path, path: &Path) -> bool {
     let existing = path.ancestors().find_map(|above| above.canonicalize().ok());
     existing.zip(entry.canonicalize().ok()).is_some_and(|(path, entry)| path.starts_with(entry))
 }
@@ -396,7 +396,7 @@ fn is_output(path: &Path) -> bool {
 }
 
 /// Tries to lock for up to [`LOCK_WAIT`]; returns whether it succeeded.
-pub fn lock(attempt: impl Fn() -> Result<(), TryLockError>, path: &Path) -> bool {
+pub(crate) fn lock(attempt: impl Fn() -> Result<(), TryLockError>, path: &Path) -> bool {
     let until = Instant::now() + LOCK_WAIT;
     loop {
         match attempt() {

@@ -22,7 +22,7 @@ const SETTINGS: [(&str, &str); 6] = [
     ("http.shutdown_timeout_seconds", "5"),
 ];
 
-pub fn run(options: &ServeOptions) -> Result<(), ServeError> {
+pub(crate) fn run(options: &ServeOptions) -> Result<(), ServeError> {
     let users = config::load(options.config.as_deref(), &options.flags)?.config;
     let directories: Vec<PathBuf> =
         options.index.iter().filter_map(|one| std::fs::canonicalize(one).ok()).collect();

@@ -21,7 +21,7 @@ pub(super) fn is_init() -> bool {
 }
 
 /// Runs `server`, and meanwhile reaps orphans if this is process 1. Must be called on the main thread.
-pub fn reap_during<T: Send>(server: impl FnOnce() -> T + Send) -> io::Result<T> {
+pub(crate) fn reap_during<T: Send>(server: impl FnOnce() -> T + Send) -> io::Result<T> {
     if !is_init() {
         return Ok(server());
     }

@@ -24,17 +24,17 @@ pub(super) fn choose(format: LogFormat) {
     IS_JSON.store(is_json, Ordering::Relaxed);
 }
 
-pub fn is_json() -> bool {
+pub(crate) fn is_json() -> bool {
     IS_JSON.load(Ordering::Relaxed)
 }
 
 /// Prints a line on standard output.
-pub fn print(text: &str) {
+pub(crate) fn print(text: &str) {
     write(io::stdout(), Level::INFO, text);
 }
 
 /// Prints a line on standard error.
-pub fn report(level: Level, text: &str) {
+pub(crate) fn report(level: Level, text: &str) {
     write(io::stderr(), level, text);
 }
 

@@ -25,7 +25,7 @@ use tokio::task::{JoinError, JoinHandle};
 use super::{ServeError, ServerFacts};
 
 /// Addresses of the listeners, and the routes that they serve.
-pub struct Ports {
+pub(super) struct Ports {
     pub address: SocketAddr,
     pub url: String,
     api: watch::Sender<Router>,
@@ -36,7 +36,7 @@ pub struct Ports {
     limits: ListenerLimits,
 }
 
-pub struct Listening {
+pub(super) struct Listening {
     api: JoinHandle<()>,
     operations: Option<JoinHandle<()>>,
     /// Stops the listener for probes and metrics, which runs until everything else has ended.
@@ -46,7 +46,7 @@ pub struct Listening {
 impl Ports {
     /// Starts to listen. Until [`Self::serve`] is called, requests are answered with the startup
     /// status.
-    pub async fn open(
+    pub(super) async fn open(
         config: &Config,
         tls: Option<Arc<Tls>>,
         starting: &Arc<Starting>,
@@ -92,7 +92,7 @@ impl Ports {
 
     /// Like [`Self::open`] for the local server, whose commands use a socket. No port is open before
     /// [`Self::serve_later`] gets one.
-    pub fn open_socket(
+    pub(super) fn open_socket(
         config: &Config,
         claim: &Claim,
         starting: &Arc<Starting>,
@@ -119,7 +119,7 @@ impl Ports {
     }
 
     /// Also serves the API on a port, once that has been opened.
-    pub fn serve_later(&self, port: oneshot::Receiver<TcpListener>, state: &ServerState) {
+    pub(super) fn serve_later(&self, port: oneshot::Receiver<TcpListener>, state: &ServerState) {
         let served = self.api.subscribe();
         let limits = self.limits;
         let stop = state.stop.clone();
@@ -131,13 +131,13 @@ impl Ports {
     }
 
     /// Replaces the startup routes with the routes of the opened node.
-    pub fn serve(&self, router: Router, state: &Arc<ServerState>) {
+    pub(super) fn serve(&self, router: Router, state: &Arc<ServerState>) {
         self.api.send_modify(|served| *served = router);
         let probes = operations::router(Arc::clone(state), self.names_tenants);
         self.operations.send_modify(|served| *served = probes);
     }
 
-    pub fn facts(&self, cluster: Option<&Cluster>) -> ServerFacts {
+    pub(super) fn facts(&self, cluster: Option<&Cluster>) -> ServerFacts {
         ServerFacts {
             address: self.address.to_string(),
             url: self.url.clone(),
@@ -152,7 +152,7 @@ impl Ports {
 
 impl Listening {
     /// Waits for the API's last responses, then stops the listener for probes and metrics.
-    pub async fn end(self) {
+    pub(super) async fn end(self) {
         let ended = |outcome: Result<(), JoinError>| {
             if let Err(error) = outcome {
                 tracing::error!(%error, "a listener task panicked or was cancelled");
@@ -179,7 +179,7 @@ async fn listen(
 }
 
 /// Without a key or certificates, nodes prove nothing to each other. Only the readers of the data folder may then call.
-pub fn gate_for_nodes(config: &Config) -> Option<Gate> {
+pub(super) fn gate_for_nodes(config: &Config) -> Option<Gate> {
     if config.cluster_key_file.0.is_some() || config.cluster_tls_ca.0.is_some() {
         return None;
     }
@@ -199,7 +199,7 @@ pub fn gate_for_nodes(config: &Config) -> Option<Gate> {
     }))
 }
 
-pub fn limits_of(config: &Config) -> ListenerLimits {
+pub(super) fn limits_of(config: &Config) -> ListenerLimits {
     ListenerLimits {
         connections: usize::try_from(config.max_connections).unwrap_or(usize::MAX),
         head_timeout: Duration::from_secs(config.read_timeout_seconds),

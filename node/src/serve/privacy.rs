@@ -18,7 +18,7 @@ const OTHERS: u32 = 0o007;
 const STICKY: u32 = 0o1000;
 
 /// Creates a folder that only its owner may enter, unless it exists.
-pub fn create_folder(path: &Path) -> io::Result<()> {
+pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
@@ -26,7 +26,7 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Tightens this process's umask, so that no new file is more open than the data folder once that is closed.
-pub fn restrict_new_files(data: &Path) -> io::Result<()> {
+pub(crate) fn restrict_new_files(data: &Path) -> io::Result<()> {
     let mode = data.metadata()?.mode();
     let admits_group = mode & OTHERS == 0 && mode & GROUP != 0;
     let inherited = rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -37,7 +37,7 @@ pub fn restrict_new_files(data: &Path) -> io::Result<()> {
 }
 
 /// Closes the data folder, and each of the server's other files and folders that it does not protect.
-pub fn close_all(data: &Path, others: &[PathBuf]) {
+pub(crate) fn close_all(data: &Path, others: &[PathBuf]) {
     let closed = close(data);
     if let Err(error) = &closed {
         tracing::debug!(%error, "cannot close the data folder; closing its entries instead");

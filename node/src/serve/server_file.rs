@@ -6,10 +6,10 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-pub const SERVER_FILE: &str = "server.json";
+pub(crate) const SERVER_FILE: &str = "server.json";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ServerFacts {
+pub(crate) struct ServerFacts {
     pub address: String,
     pub url: String,
     pub pid: u32,
@@ -25,7 +25,7 @@ pub struct ServerFacts {
 }
 
 /// Returns whether the data folder has a `server.json` that another program has written.
-pub fn is_other(data: &Path) -> bool {
+pub(crate) fn is_other(data: &Path) -> bool {
     match std::fs::read(data.join(SERVER_FILE)) {
         // A system crash may leave the file empty or filled with zeros.
         Ok(text) => {
@@ -37,7 +37,7 @@ pub fn is_other(data: &Path) -> bool {
 }
 
 /// Writes the server file of this process. Dropping the guard deletes it.
-pub fn write(data: &Path, facts: &ServerFacts) -> io::Result<impl Drop + use<>> {
+pub(super) fn write(data: &Path, facts: &ServerFacts) -> io::Result<impl Drop + use<>> {
     let path = data.join(SERVER_FILE);
     let content = serde_json::to_string(facts)?;
     let partial = data.join(format!("{SERVER_FILE}.partial"));

@@ -145,7 +145,7 @@ async fn shown(visitor: &Visitor, failure: Option<Failure>) -> Result<Response, 
     visitor.frame("Accounts").at(PAGE).with_status(status).send(&content)
 }
 
-pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn list(visitor: Visitor) -> Result<Response, Problem> {
     shown(&visitor, None).await
 }
 
@@ -204,12 +204,12 @@ fn for_browsers(page: &Url, settings: &LinkSettings) -> String {
 }
 
 #[derive(Deserialize)]
-pub struct ForgeForm {
+pub(crate) struct ForgeForm {
     forge: String,
 }
 
 /// Sends the browser to the forge.
-pub async fn link(
+pub(crate) async fn link(
     visitor: Visitor,
     headers: HeaderMap,
     Form(form): Form<ForgeForm>,
@@ -245,7 +245,7 @@ async fn start(visitor: &Visitor, headers: &HeaderMap, forge: &str) -> Result<Re
 }
 
 /// Handles the forge's redirect.
-pub async fn callback(
+pub(crate) async fn callback(
     visitor: Visitor,
     Parameters(callback): Parameters<Callback>,
     headers: HeaderMap,
@@ -286,7 +286,10 @@ async fn finish(
     Ok(state.access.refresh_readers().await?)
 }
 
-pub async fn unlink(visitor: Visitor, Form(form): Form<ForgeForm>) -> Result<Response, Problem> {
+pub(crate) async fn unlink(
+    visitor: Visitor,
+    Form(form): Form<ForgeForm>,
+) -> Result<Response, Problem> {
     let link = format!("/api/v1/account-links?forge={}", links::value(&form.forge));
     visitor.act(Method::DELETE, &link).await?;
     Ok(Redirect::to(PAGE).into_response())

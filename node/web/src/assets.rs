@@ -13,7 +13,7 @@ use super::search::search_box;
 
 const PATTERNS_PLACEHOLDER: &str = "{ /* patterns */ }";
 
-pub struct Asset {
+pub(crate) struct Asset {
     name: &'static str,
     kind: &'static str,
     content: Cow<'static, str>,
@@ -26,25 +26,32 @@ macro_rules! asset {
     };
 }
 
-pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
-pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
-pub static COMMITS_SCRIPT: LazyLock<Asset> = asset!("commits.js", "text/javascript; charset=utf-8");
-pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
-pub static BOX_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
+pub(crate) static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
+pub(crate) static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
+pub(crate) static COMMITS_SCRIPT: LazyLock<Asset> =
+    asset!("commits.js", "text/javascript; charset=utf-8");
+pub(crate) static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
+pub(crate) static BOX_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
     let patterns = search_box::patterns().to_string();
     let script = include_str!("../assets/box.js").replace(PATTERNS_PLACEHOLDER, &patterns);
     Asset::new("box.js", "text/javascript; charset=utf-8", script)
 });
-pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
-pub static PANE_SCRIPT: LazyLock<Asset> = asset!("pane.js", "text/javascript; charset=utf-8");
-pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
-pub static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
-pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascript; charset=utf-8");
-pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
-pub static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
-pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript; charset=utf-8");
-pub static PANEL_SCRIPT: LazyLock<Asset> = asset!("panel.js", "text/javascript; charset=utf-8");
-pub static SIDES_SCRIPT: LazyLock<Asset> = asset!("sides.js", "text/javascript; charset=utf-8");
+pub(crate) static RESULTS_SCRIPT: LazyLock<Asset> =
+    asset!("results.js", "text/javascript; charset=utf-8");
+pub(crate) static PANE_SCRIPT: LazyLock<Asset> =
+    asset!("pane.js", "text/javascript; charset=utf-8");
+pub(crate) static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
+pub(crate) static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
+pub(crate) static PREVIEW_SCRIPT: LazyLock<Asset> =
+    asset!("preview.js", "text/javascript; charset=utf-8");
+pub(crate) static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
+pub(crate) static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
+pub(crate) static READER_SCRIPT: LazyLock<Asset> =
+    asset!("reader.js", "text/javascript; charset=utf-8");
+pub(crate) static PANEL_SCRIPT: LazyLock<Asset> =
+    asset!("panel.js", "text/javascript; charset=utf-8");
+pub(crate) static SIDES_SCRIPT: LazyLock<Asset> =
+    asset!("sides.js", "text/javascript; charset=utf-8");
 
 impl Asset {
     /// The link contains a hash of the content, so that browsers may cache the file.
@@ -54,14 +61,14 @@ impl Asset {
         Self { name, kind, content, link }
     }
 
-    pub fn link(&self) -> &str {
+    pub(crate) fn link(&self) -> &str {
         &self.link
     }
 }
 
 /// Sends an asset. It is cacheable only if the URL has this node's content hash, because during an upgrade a page from
 /// another node may request another version.
-pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
+pub(crate) async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
     let all: &[&'static Asset] = &[
         &STYLE,
         &COMMITS_STYLE,

@@ -8,19 +8,19 @@ use aeterna_node_service::config::Config;
 use axum::http::{HeaderMap, HeaderValue, header};
 use time::Duration;
 
-pub struct Cookie {
+pub(crate) struct Cookie {
     name: &'static str,
     lifetime: Duration,
 }
 
-pub const SESSION: Cookie = Cookie { name: "aeterna-session", lifetime: SESSION_TIME };
+pub(crate) const SESSION: Cookie = Cookie { name: "aeterna-session", lifetime: SESSION_TIME };
 /// Holds a pending sign-in at the identity provider.
-pub const SIGN_IN: Cookie = Cookie { name: "aeterna-sign-in", lifetime: BROWSER_DEADLINE };
+pub(crate) const SIGN_IN: Cookie = Cookie { name: "aeterna-sign-in", lifetime: BROWSER_DEADLINE };
 /// Holds a pending link of an account on a forge.
-pub const LINK: Cookie = Cookie { name: "aeterna-link", lifetime: BROWSER_DEADLINE };
+pub(crate) const LINK: Cookie = Cookie { name: "aeterna-link", lifetime: BROWSER_DEADLINE };
 
 /// Whether browsers reach the server over TLS.
-pub fn is_secure(config: &Config) -> bool {
+pub(crate) fn is_secure(config: &Config) -> bool {
     config.behind_proxy || config.tls_certificate.0.is_some()
 }
 
@@ -36,13 +36,13 @@ fn full_name(config: &Config, name: &str) -> String {
 }
 
 impl Cookie {
-    pub fn find<'h>(&self, config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
+    pub(crate) fn find<'h>(&self, config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
         let name = full_name(config, self.name);
         cookies(headers).find(|(of, _)| *of == name).map(|(_, value)| value)
     }
 
     /// Sets the cookie, or deletes it for `None`.
-    pub fn keep(&self, config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
+    pub(crate) fn keep(&self, config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
         let seconds = value.map_or(0, |_| self.lifetime.whole_seconds());
         let secure = if is_secure(config) { "; Secure" } else { "" };
         let (name, value) = (full_name(config, self.name), value.unwrap_or_default());

@@ -39,7 +39,7 @@ const FIELDS_OF_CODES: &[(&str, &[&str])] = &[
 
 /// The default value is an empty form that has not been submitted.
 #[derive(Default)]
-pub struct Draft {
+pub(crate) struct Draft {
     /// Field values, keyed by the API's field names. Secrets are left empty.
     values: Vec<(&'static str, String)>,
     /// The field with the error; empty if the error is about the whole form.
@@ -58,7 +58,10 @@ impl<S: Send + Sync> FromRequestParts<S> for Draft {
 
 impl Draft {
     /// Builds the form to show again. Fails with the original problem if editing the form cannot fix it.
-    pub fn refused(problem: Problem, values: &[(&'static str, &str)]) -> Result<Self, Problem> {
+    pub(crate) fn refused(
+        problem: Problem,
+        values: &[(&'static str, &str)],
+    ) -> Result<Self, Problem> {
         let body = problem.body();
         let is_about = |field: &&str| {
             body.parameter.as_deref() == Some(*field)
@@ -87,20 +90,20 @@ impl Draft {
         })
     }
 
-    pub fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         self.error.is_some()
     }
 
-    pub fn status(&self) -> StatusCode {
+    pub(crate) fn status(&self) -> StatusCode {
         self.error.as_ref().map_or(StatusCode::OK, |(status, _)| *status)
     }
 
-    pub fn value<'a>(&'a self, field: &str, default: &'a str) -> &'a str {
+    pub(crate) fn value<'a>(&'a self, field: &str, default: &'a str) -> &'a str {
         self.values.iter().find(|(name, _)| *name == field).map_or(default, |(_, value)| value)
     }
 
     /// Returns the attributes that tie a field to its error and give it the focus.
-    pub fn marks(&self, field: &str) -> Html {
+    pub(crate) fn marks(&self, field: &str) -> Html {
         let marks = " aria-invalid=\"true\" aria-describedby=\"wrong\" autofocus";
         Html(if self.is_refused() && self.field == field {
             marks.to_owned()
@@ -110,7 +113,7 @@ impl Draft {
     }
 
     /// Returns the error of a field, or of the whole form if `field` is empty.
-    pub fn error(&self, field: &str) -> Html {
+    pub(crate) fn error(&self, field: &str) -> Html {
         let Some((_, text)) = self.error.as_ref().filter(|_| self.field == field) else {
             return Html::default();
         };

@@ -23,7 +23,7 @@ struct ErrorPage<'a> {
     is_unlinked: bool,
 }
 
-pub fn shown(problem: Problem, mut response: Response) -> Response {
+pub(crate) fn shown(problem: Problem, mut response: Response) -> Response {
     let frame = response.extensions_mut().remove::<Frame>().unwrap_or_else(|| Frame::alone(""));
     let body = problem.body();
     let frame = Frame { status: problem.status(), title: body.title.clone(), ..frame };

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use aeterna_access::Action;
 use aeterna_node_request::problem::Problem;
-pub use aeterna_node_web_render::html::Html;
+pub(crate) use aeterna_node_web_render::html::Html;
 use aeterna_node_web_render::html::split_at_placeholder;
 use askama::Template;
 use axum::body::Body;
@@ -27,7 +27,7 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
 const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
 
 #[derive(Clone, Debug, Default)]
-pub struct Frame {
+pub(crate) struct Frame {
     pub status: StatusCode,
     pub title: String,
     pub query: String,
@@ -50,24 +50,24 @@ pub struct Frame {
 
 impl Frame {
     /// Returns a frame without menu and search box, for the sign-in and for errors.
-    pub fn alone(title: &str) -> Self {
+    pub(crate) fn alone(title: &str) -> Self {
         Self { title: title.to_owned(), ..Self::default() }
     }
 
     /// Marks the menu's link to the current page.
-    pub fn at(self, here: &'static str) -> Self {
+    pub(crate) fn at(self, here: &'static str) -> Self {
         Self { here, ..self }
     }
 
-    pub fn links(&self, is_main: bool) -> Vec<(&'static str, &'static str)> {
+    pub(crate) fn links(&self, is_main: bool) -> Vec<(&'static str, &'static str)> {
         self.links.iter().copied().filter(|(to, _)| MAIN_PAGES.contains(to) == is_main).collect()
     }
 
-    pub fn live(self, is_live: bool) -> Self {
+    pub(crate) fn live(self, is_live: bool) -> Self {
         Self { is_live, ..self }
     }
 
-    pub fn with_status(self, status: StatusCode) -> Self {
+    pub(crate) fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }
 
@@ -76,14 +76,14 @@ impl Frame {
         self.is_live && self.status.is_success()
     }
 
-    pub fn send(&self, content: &impl Template) -> Result<Response, Problem> {
+    pub(crate) fn send(&self, content: &impl Template) -> Result<Response, Problem> {
         Ok((self.status, html(render(self, content)?)).into_response())
     }
 }
 
 impl Visitor {
     /// Returns a frame whose menu lists only the pages that the visitor may use.
-    pub fn frame(&self, title: &str) -> Frame {
+    pub(crate) fn frame(&self, title: &str) -> Frame {
         let signs_in = self.has_sign_in() && !self.caller.is_visitor();
         let all = [
             ("/repositories", "Repositories", true),
@@ -127,11 +127,11 @@ fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
     render_part(&Layout { frame, content })
 }
 
-pub fn render_part(content: &impl Template) -> Result<String, Problem> {
+pub(crate) fn render_part(content: &impl Template) -> Result<String, Problem> {
     content.render().map_err(unrendered)
 }
 
-pub fn unrendered(error: askama::Error) -> Problem {
+pub(crate) fn unrendered(error: askama::Error) -> Problem {
     tracing::error!(%error, "cannot render a page");
     Problem::internal()
 }
@@ -139,10 +139,10 @@ pub fn unrendered(error: askama::Error) -> Problem {
 /// The content of a page that is only known later.
 #[derive(Template)]
 #[template(source = "<!--later-->", ext = "html")]
-pub struct Later;
+pub(crate) struct Later;
 
 /// Sends a page at once up to its placeholder, and then the parts of `later` in its place.
-pub fn streamed(
+pub(crate) fn streamed(
     frame: &Frame,
     content: &impl Template,
     later: impl Stream<Item = String> + Send + 'static,
@@ -151,7 +151,7 @@ pub fn streamed(
 }
 
 /// Like [`streamed`], for a page with two placeholders.
-pub fn streamed_twice(
+pub(crate) fn streamed_twice(
     frame: &Frame,
     content: &impl Template,
     first: impl Future<Output = String> + Send + 'static,
@@ -174,14 +174,14 @@ fn filled(
 }
 
 /// Renders a part of a page whose status is already sent.
-pub fn render_late(content: &impl Template) -> String {
+pub(crate) fn render_late(content: &impl Template) -> String {
     let failed =
         "<p class=\"notice bad\">This part cannot be shown; the server's log says why.</p>";
     render_part(content).unwrap_or_else(|_| failed.to_owned())
 }
 
 /// Builds an HTML response with the security headers.
-pub fn html(body: impl IntoResponse) -> Response {
+pub(crate) fn html(body: impl IntoResponse) -> Response {
     let mut response = body.into_response();
     let headers = response.headers_mut();
     let fixed: [(HeaderName, &str); 4] = [
@@ -198,7 +198,7 @@ pub fn html(body: impl IntoResponse) -> Response {
 }
 
 /// The fields of a form, with line feeds in place of the CR LF that browsers send.
-pub struct Form<T>(pub T);
+pub(crate) struct Form<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
     type Rejection = Problem;
@@ -214,7 +214,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
 }
 
 /// Like [`Form`], for fields whose names repeat or vary.
-pub struct Fields(pub Vec<(String, String)>);
+pub(crate) struct Fields(pub Vec<(String, String)>);
 
 impl<S: Send + Sync> FromRequest<S> for Fields {
     type Rejection = Problem;
@@ -232,24 +232,24 @@ impl<S: Send + Sync> FromRequest<S> for Fields {
 
 impl Fields {
     /// Returns the trimmed values of all fields with a name.
-    pub fn all(&self, wanted: &str) -> Vec<&str> {
+    pub(crate) fn all(&self, wanted: &str) -> Vec<&str> {
         self.0.iter().filter(|(name, _)| name == wanted).map(|(_, value)| value.trim()).collect()
     }
 
     /// Returns the trimmed value of a field; empty if it is missing.
-    pub fn text(&self, name: &str) -> &str {
+    pub(crate) fn text(&self, name: &str) -> &str {
         self.all(name).first().copied().unwrap_or_default()
     }
 }
 
 /// Splits the text of a field into its trimmed entries, without empty ones.
-pub fn entries_of<T: FromIterator<String>>(text: &str, separators: &[char]) -> T {
+pub(crate) fn entries_of<T: FromIterator<String>>(text: &str, separators: &[char]) -> T {
     text.split(separators).map(str::trim).filter(|one| !one.is_empty()).map(str::to_owned).collect()
 }
 
 /// The pagination links of a list.
 #[derive(Clone, Debug, Default)]
-pub struct Pages {
+pub(crate) struct Pages {
     /// `None` on the first page.
     pub first: Option<String>,
     pub next: Option<String>,
@@ -257,7 +257,7 @@ pub struct Pages {
 
 impl Pages {
     /// `list` is the URL of the first page, with or without parameters.
-    pub fn new(list: &str, cursor: Option<&str>, next: Option<&str>) -> Self {
+    pub(crate) fn new(list: &str, cursor: Option<&str>, next: Option<&str>) -> Self {
         Self {
             first: cursor.map(|_| list.to_owned()),
             next: next.map(|next| links::page_of(list, Some(next))),

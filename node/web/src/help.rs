@@ -16,7 +16,7 @@ struct HelpPage {
     text: Html,
 }
 
-pub async fn page(visitor: Visitor, Path(name): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn page(visitor: Visitor, Path(name): Path<String>) -> Result<Response, Problem> {
     let page = manual::find(visitor.manual, &name).ok_or_else(|| {
         let detail = "there is no such page; `/help` lists all pages";
         Problem::new(StatusCode::NOT_FOUND, "not-found", detail)

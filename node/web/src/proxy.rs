@@ -24,7 +24,7 @@ struct ProxyPage {
     sign_out: Option<String>,
 }
 
-pub fn refusal(access: &Access, failure: &ProxyFailure) -> Response {
+pub(crate) fn refusal(access: &Access, failure: &ProxyFailure) -> Response {
     let ProxyFailure::Refused(reason) = failure else { return refused(failure) };
     tracing::info!(%failure, "a request through the proxy is refused");
     let page = ProxyPage { failure: Some(reason.clone()), sign_out: access.proxy_sign_out_url() };
@@ -34,7 +34,7 @@ pub fn refusal(access: &Access, failure: &ProxyFailure) -> Response {
 
 /// Sends people whom the proxy has signed in from the sign-in page to the page that they wanted. With `?with=token`,
 /// they get the form, such as for the administrator token.
-pub async fn skip_sign_in(
+pub(crate) async fn skip_sign_in(
     State(state): State<Arc<ServerState>>,
     request: Request,
     next: Next,
@@ -56,7 +56,7 @@ pub async fn skip_sign_in(
 
 /// Continues a sign-out at the proxy. A redirect would not do: the content security policy stops the redirects of a
 /// form at other sites, and the proxy's lead to the identity provider.
-pub async fn continue_sign_out(
+pub(crate) async fn continue_sign_out(
     State(state): State<Arc<ServerState>>,
     request: Request,
     next: Next,

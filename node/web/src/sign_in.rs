@@ -33,7 +33,7 @@ const CALLBACK: &str = "/auth/callback";
 const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
 
 #[derive(Debug, Default, Deserialize)]
-pub struct SignInParameters {
+pub(crate) struct SignInParameters {
     #[serde(default)]
     to: String,
 }
@@ -72,7 +72,7 @@ fn pending<T: DeserializeOwned>(state: &ServerState, headers: &HeaderMap) -> Opt
 }
 
 /// Restricts a return URL to this server, to prevent open redirects.
-pub fn local(to: &str) -> &str {
+pub(crate) fn local(to: &str) -> &str {
     let is_path = to.starts_with('/') && !to.starts_with("//") && !to.contains(['\\', '\r', '\n']);
     // Browsers remove tabs from URLs, so `/<tab>/host` would lead to another site.
     if is_path && !to.contains('\t') && to.len() <= MAX_RETURN { to } else { "/" }
@@ -109,7 +109,7 @@ fn shown(state: &ServerState, to: &str, failure: Option<Failure>) -> Response {
     Frame::alone("Sign in").with_status(status).send(&page).into_response()
 }
 
-pub async fn show(
+pub(crate) async fn show(
     State(state): State<Arc<ServerState>>,
     Parameters(SignInParameters { to }): Parameters<SignInParameters>,
 ) -> Response {
@@ -120,14 +120,14 @@ pub async fn show(
 }
 
 #[derive(Deserialize)]
-pub struct TokenForm {
+pub(crate) struct TokenForm {
     token: String,
     #[serde(default)]
     to: String,
 }
 
 /// Signs in with an API token or the administrator token. The session ends when the token expires or is revoked.
-pub async fn with_token(
+pub(crate) async fn with_token(
     State(state): State<Arc<ServerState>>,
     headers: HeaderMap,
     extensions: Extensions,
@@ -166,7 +166,11 @@ fn failed(state: &ServerState, to: &str, failure: &SignInFailure) -> Response {
     shown(state, to, Some(failure))
 }
 
-pub fn public_url(state: &ServerState, headers: &HeaderMap, page: &str) -> Result<Url, Problem> {
+pub(crate) fn public_url(
+    state: &ServerState,
+    headers: &HeaderMap,
+    page: &str,
+) -> Result<Url, Problem> {
     let base = match &state.config.public_url.0 {
         Some(url) => url.trim_end_matches('/').to_owned(),
         None => {
@@ -183,7 +187,7 @@ pub fn public_url(state: &ServerState, headers: &HeaderMap, page: &str) -> Resul
 }
 
 /// Redirects the browser to the identity provider.
-pub async fn start(
+pub(crate) async fn start(
     State(state): State<Arc<ServerState>>,
     Parameters(SignInParameters { to }): Parameters<SignInParameters>,
     headers: HeaderMap,
@@ -224,7 +228,7 @@ async fn through_proxy(
 }
 
 /// Handles the identity provider's redirect.
-pub async fn finish(
+pub(crate) async fn finish(
     State(state): State<Arc<ServerState>>,
     Parameters(callback): Parameters<Callback>,
     headers: HeaderMap,
@@ -286,7 +290,7 @@ fn refused(state: &ServerState, to: &str, error: &SignInError) -> Response {
 }
 
 /// Ends the session, and makes the browser clear its cached pages.
-pub async fn end(
+pub(crate) async fn end(
     State(state): State<Arc<ServerState>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {

@@ -49,7 +49,7 @@ const OPEN_PAGES: [&str; 11] = [
 ];
 
 #[derive(Clone)]
-pub struct PageState {
+pub(crate) struct PageState {
     pub api: Router,
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
@@ -57,7 +57,7 @@ pub struct PageState {
 }
 
 #[derive(Clone, SendSync)]
-pub struct Visitor {
+pub(crate) struct Visitor {
     pub caller: Arc<Actor>,
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
@@ -79,7 +79,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
 }
 
 /// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in unless the page is open.
-pub async fn admit(
+pub(crate) async fn admit(
     State(PageState { api, state, manual, overviews }): State<PageState>,
     mut request: Request,
     next: Next,
@@ -154,11 +154,11 @@ fn sign_in_link(request: &Request) -> String {
 }
 
 impl Visitor {
-    pub async fn get<T: DeserializeOwned>(&self, uri: &str) -> Result<T, Problem> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, uri: &str) -> Result<T, Problem> {
         read(&self.api.ask(Method::GET, uri, None).await?)
     }
 
-    pub async fn post<T: DeserializeOwned>(
+    pub(crate) async fn post<T: DeserializeOwned>(
         &self,
         uri: &str,
         body: &impl Serialize,
@@ -166,7 +166,7 @@ impl Visitor {
         read(&self.api.ask(Method::POST, uri, Some(json(body))).await?)
     }
 
-    pub async fn put<T: DeserializeOwned>(
+    pub(crate) async fn put<T: DeserializeOwned>(
         &self,
         uri: &str,
         body: &impl Serialize,
@@ -174,7 +174,7 @@ impl Visitor {
         read(&self.api.ask(Method::PUT, uri, Some(json(body))).await?)
     }
 
-    pub async fn patch<T: DeserializeOwned>(
+    pub(crate) async fn patch<T: DeserializeOwned>(
         &self,
         uri: &str,
         body: &impl Serialize,
@@ -183,11 +183,11 @@ impl Visitor {
     }
 
     /// Sends a request without a body, and ignores the body of the response.
-    pub async fn act(&self, method: Method, uri: &str) -> Result<(), Problem> {
+    pub(crate) async fn act(&self, method: Method, uri: &str) -> Result<(), Problem> {
         self.api.ask(method, uri, None).await.map(drop)
     }
 
-    pub fn may(&self, action: Action) -> bool {
+    pub(crate) fn may(&self, action: Action) -> bool {
         if self.is_local {
             return false;
         }
@@ -198,12 +198,12 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    pub fn forbidden(&self, action: Action) -> Problem {
+    pub(crate) fn forbidden(&self, action: Action) -> Problem {
         forbidden(&self.state.access, &self.caller, action)
     }
 
     /// Decides on an operation for which a page calls no route, and records the decision in the audit log.
-    pub async fn check(
+    pub(crate) async fn check(
         &self,
         action: Action,
         operation: &str,
@@ -215,14 +215,14 @@ impl Visitor {
     }
 
     /// Returns a clause that says what the visitor lacks for an action; `None` if it is allowed.
-    pub fn lacks(&self, action: Action) -> Option<String> {
+    pub(crate) fn lacks(&self, action: Action) -> Option<String> {
         (!self.may(action)).then(|| {
             let role = self.state.access.missing_role(&self.caller, action);
             role.unwrap_or_else(|| format!("it needs the action `{}`", action.name()))
         })
     }
 
-    pub fn may_with(&self, action: Action, repository: &Repository) -> bool {
+    pub(crate) fn may_with(&self, action: Action, repository: &Repository) -> bool {
         let (Ok(id), false) = (Uuid::parse_str(&repository.id), self.is_local) else {
             return false;
         };
@@ -242,7 +242,7 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    pub fn may_decide(&self, action: Action, request: &RepositoryRequest) -> bool {
+    pub(crate) fn may_decide(&self, action: Action, request: &RepositoryRequest) -> bool {
         let resource = Resource::Request(RequestAttributes {
             id: Uuid::parse_str(&request.id).ok(),
             tenant: &self.caller.tenant,
@@ -253,7 +253,7 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    pub fn has_sign_in(&self) -> bool {
+    pub(crate) fn has_sign_in(&self) -> bool {
         self.state.access.is_on()
     }
 }

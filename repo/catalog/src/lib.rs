@@ -96,7 +96,7 @@ pub use permissions::restrictions::Restrictions;
 pub use repositories::archives::{Archive, ArchiveStatus};
 pub use repositories::family::hidden::{HiddenRepository, Reappearance, Unhidden};
 pub use repositories::former_names::RenamedRepository;
-pub use repositories::jobs::{Job, JobKind, QuietRepository, REQUEST_WITHOUT_FETCH};
+pub use repositories::jobs::{Job, JobKind, REQUEST_WITHOUT_FETCH};
 pub use repositories::naming;
 pub use repositories::parts::PartLayout;
 pub use repositories::records::{

@@ -38,7 +38,7 @@ mod tests;
 mod unreported;
 
 pub use folder::{Folder, FolderError, Options, Unlisted};
-pub use mounts::{View, mount_table};
+pub use mounts::View;
 pub use rules::{ignored_without_git_in, project_of};
 pub use skipped::SERVER_MARK;
 pub use stamp::Stamp;

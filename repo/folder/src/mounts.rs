@@ -4,7 +4,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 /// Returns the mount table of this process, or `None` if the system does not show it.
-pub fn mount_table() -> Option<String> {
+pub(crate) fn mount_table() -> Option<String> {
     let table = std::fs::read("/proc/self/mountinfo").ok()?;
     Some(String::from_utf8_lossy(&table).into_owned())
 }

@@ -136,7 +136,7 @@ impl Request<'_> {
 
 /// Verifies the signature of a body in constant time. Also accepts the secret with a trailing line break, which people
 /// often copy from the secret's file into the forge.
-pub fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
+pub(crate) fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
     let secret = secret.expose();
     let is_secret =
         |sent: &[u8]| verify_slices_are_equal(secret.as_bytes(), sent.trim_ascii_end()).is_ok();

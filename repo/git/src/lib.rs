@@ -32,7 +32,8 @@ mod imports;
 mod store;
 mod trees;
 
-pub use aeterna_repo_model::git::{GitError, RemoteUrl, SshUrl};
+use aeterna_repo_model::git::SshUrl;
+pub use aeterna_repo_model::git::{GitError, RemoteUrl};
 
 pub use commits::blame::{Blame, BlamedRange, MAX_BLAMED_BYTES, Origin};
 pub use commits::commit::{CommitDetails, CommitSummary};
@@ -46,7 +47,7 @@ pub use fetching::remote::MAX_LISTED_TAGS;
 pub use imports::import::{Document, DocumentText};
 pub use store::mirror::Mirror;
 pub use store::objects::{ObjectDb, ObjectReader};
-pub use store::refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
+pub use store::refs::{RefSnapshot, SelectedRevision, check_glob};
 pub use trees::encodings::{DeclaredEncodings, DiffEncodings};
 pub use trees::patch::{Patch, PatchHunk};
 pub use trees::source::MirrorSource;

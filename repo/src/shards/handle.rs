@@ -205,7 +205,7 @@ impl ShardHandle {
 
     /// Returns whether this node owns the shard and may search it. For copies, see [`searched_copy`](super::Shards::searched_copy).
     #[inline]
-    pub fn is_searched(&self) -> bool {
+    pub(crate) fn is_searched(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
     }
 

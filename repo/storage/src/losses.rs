@@ -50,7 +50,10 @@ impl ColdStorage {
     }
 
     /// Lists the files of a manifest's shard or mirror, and logs if some of the manifest are lost.
-    pub async fn check_files(&self, manifest: &ColdManifest) -> Result<StoredFiles, ColdError> {
+    pub(crate) async fn check_files(
+        &self,
+        manifest: &ColdManifest,
+    ) -> Result<StoredFiles, ColdError> {
         let stored = self.stored_in(&layout::files(manifest.place)).await?;
         stored.log_losses(manifest);
         Ok(stored)

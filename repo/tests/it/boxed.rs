@@ -53,7 +53,7 @@ impl Words<'_> {
         self.0[skipped..].iter().copied().find(|word| word.starts_with(prefix) && accepts(word))
     }
 
-    pub async fn count(&self, counts: impl Fn(&str) -> bool) -> usize {
+    pub(crate) async fn count(&self, counts: impl Fn(&str) -> bool) -> usize {
         self.0.iter().filter(|word| counts(word)).count()
     }
 }

@@ -16,19 +16,19 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-pub struct Databases {
+pub(crate) struct Databases {
     _folder: TempDir,
     pub urls: Vec<DatabaseUrl>,
 }
 
 impl Databases {
-    pub async fn new() -> Self {
+    pub(crate) async fn new() -> Self {
         let folder = TempDir::new().unwrap();
         let sqlite = DatabaseUrl::sqlite(&folder.path().join("catalog.db"));
         Self { _folder: folder, urls: vec![sqlite, postgres().await, pooled().await] }
     }
 
-    pub async fn open(&self) -> Vec<Catalog> {
+    pub(crate) async fn open(&self) -> Vec<Catalog> {
         let mut catalogs = Vec::new();
         for url in &self.urls {
             catalogs.push(Catalog::open(url, 4, 5).await.unwrap());
@@ -38,7 +38,7 @@ impl Databases {
 }
 
 /// Connects to a database of the test server without PgBouncer.
-pub async fn connect(url: &DatabaseUrl) -> PgConnection {
+pub(crate) async fn connect(url: &DatabaseUrl) -> PgConnection {
     let database = url::Url::parse(url.expose()).unwrap();
     let mut server = url::Url::parse(&services::require(services::POSTGRES)).unwrap();
     server.set_path(database.path());
@@ -55,7 +55,7 @@ async fn pooled() -> DatabaseUrl {
 }
 
 /// Creates a database on the test server. `cargo xtask test` removes it with the server.
-pub async fn postgres() -> DatabaseUrl {
+pub(crate) async fn postgres() -> DatabaseUrl {
     let server = services::require(services::POSTGRES);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let mut connection = PgConnection::connect(&server).await.expect("the test server answers");
@@ -65,7 +65,7 @@ pub async fn postgres() -> DatabaseUrl {
     DatabaseUrl::new(url.as_str())
 }
 
-pub fn new(name: &str, url: &str) -> NewRepository {
+pub(crate) fn new(name: &str, url: &str) -> NewRepository {
     NewRepository {
         id: RepositoryId(Uuid::now_v7()),
         tenant: "default".to_owned(),
@@ -77,7 +77,7 @@ pub fn new(name: &str, url: &str) -> NewRepository {
     }
 }
 
-pub async fn inserted(catalog: &Catalog, new: &NewRepository) -> Record {
+pub(crate) async fn inserted(catalog: &Catalog, new: &NewRepository) -> Record {
     match catalog.insert(new).await.unwrap() {
         InsertOutcome::New(record) => record,
         other => panic!("{other:?}"),

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use crate::catalog::{Databases, inserted, new};
 use crate::restrictions::{observe, permissions};
 
-pub fn connected(topics: &[&str]) -> ForgeRepository {
+pub(crate) fn connected(topics: &[&str]) -> ForgeRepository {
     ForgeRepository {
         forge_id: "7".to_owned(),
         name: "acme/app".to_owned(),
@@ -28,7 +28,7 @@ pub fn connected(topics: &[&str]) -> ForgeRepository {
     }
 }
 
-pub fn described(from: &ForgeRepository) -> ForgeDescription {
+pub(crate) fn described(from: &ForgeRepository) -> ForgeDescription {
     ForgeDescription {
         name: from.name.clone(),
         url: from.url.clone(),
@@ -41,7 +41,7 @@ pub fn described(from: &ForgeRepository) -> ForgeDescription {
     }
 }
 
-pub fn forge(by_forge: bool) -> NewConnection {
+pub(crate) fn forge(by_forge: bool) -> NewConnection {
     NewConnection {
         tenant: "default".to_owned(),
         kind: "gitea".to_owned(),

@@ -15,14 +15,15 @@ use gix::hash::ObjectId;
 
 use crate::support::{MirrorFolder, Node, Origin, TIMEOUT, add, git, sync};
 
-pub const PATHS: [&str; 7] = ["a", "dir/b", "dir/c", "dir/deep/d", "dir/deep/e", "other/f", "z"];
+pub(crate) const PATHS: [&str; 7] =
+    ["a", "dir/b", "dir/c", "dir/deep/d", "dir/deep/e", "other/f", "z"];
 /// Time of the first commit, in seconds since 1970.
 const FIRST: u64 = 1_600_000_000;
 
-pub type Files = BTreeMap<&'static str, String>;
+pub(crate) type Files = BTreeMap<&'static str, String>;
 
 /// Writes a history with branches and merges, in which no content occurs twice.
-pub fn random_history(seed: u64, commits: usize) -> Origin {
+pub(crate) fn random_history(seed: u64, commits: usize) -> Origin {
     let origin = Origin::new();
     let mut random = Random::new(seed);
     let mut branches: Vec<(String, usize, Files)> = Vec::new();
@@ -71,7 +72,7 @@ fn merge(ours: &mut Files, theirs: &Files, random: &mut Random) {
     }
 }
 
-pub fn write_commit(
+pub(crate) fn write_commit(
     stream: &mut String,
     branch: &str,
     number: usize,
@@ -98,7 +99,7 @@ pub fn write_commit(
     stream.push('\n');
 }
 
-pub fn import(folder: &Path, stream: &str) {
+pub(crate) fn import(folder: &Path, stream: &str) {
     let mut import = Command::new("git")
         .args(["fast-import", "--quiet", "--force"])
         .current_dir(folder)

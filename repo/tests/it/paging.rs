@@ -29,7 +29,7 @@ async fn archive(url: &DatabaseUrl, many: usize) {
     execute(url, &ARCHIVED.replace("MANY", &many.to_string())).await;
 }
 
-pub async fn execute(url: &DatabaseUrl, statement: &str) {
+pub(crate) async fn execute(url: &DatabaseUrl, statement: &str) {
     match url.expose().starts_with("sqlite") {
         true => {
             let mut connection = SqliteConnection::connect(url.expose()).await.unwrap();

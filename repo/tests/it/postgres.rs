@@ -25,7 +25,7 @@ async fn run(connection: &mut PgConnection, statements: String) {
 }
 
 /// Returns the URL of a database for a new user, who may only create tables.
-pub async fn for_user(url: &DatabaseUrl) -> DatabaseUrl {
+pub(crate) async fn for_user(url: &DatabaseUrl) -> DatabaseUrl {
     let (user, password) = (format!("user_{}", Uuid::new_v4().simple()), "hunter2");
     let mut server = connect(url).await;
     run(

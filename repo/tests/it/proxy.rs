@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProxyFault {
+pub(crate) enum ProxyFault {
     Nothing,
     /// Two of three requests are answered with "slow down".
     Throttle,
@@ -38,14 +38,14 @@ impl ProxyState {
     }
 }
 
-pub struct Proxy {
+pub(crate) struct Proxy {
     pub address: SocketAddr,
     state: Arc<Mutex<ProxyState>>,
     serving: JoinHandle<()>,
 }
 
 impl Proxy {
-    pub async fn start(upstream: SocketAddr) -> Self {
+    pub(crate) async fn start(upstream: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let state = Arc::new(Mutex::new(ProxyState::new(ProxyFault::Nothing)));
@@ -61,18 +61,18 @@ impl Proxy {
     }
 
     /// Sets the fault. Returns the number of requests since the last change, and how many of them got a fault.
-    pub fn set_fault(&self, spoil: ProxyFault) -> (u64, u64) {
+    pub(crate) fn set_fault(&self, spoil: ProxyFault) -> (u64, u64) {
         let before = std::mem::replace(&mut *self.state.lock().unwrap(), ProxyState::new(spoil));
         (before.requests, before.spoiled)
     }
 
     /// Returns the number of multipart upload parts forwarded since the last [`Self::set_fault`].
-    pub fn parts(&self) -> u64 {
+    pub(crate) fn parts(&self) -> u64 {
         self.state.lock().unwrap().parts
     }
 
     /// Returns the `content-type` headers of each `PUT` since the last [`Self::set_fault`].
-    pub fn put_types(&self) -> Vec<Vec<String>> {
+    pub(crate) fn put_types(&self) -> Vec<Vec<String>> {
         self.state.lock().unwrap().put_types.clone()
     }
 }

@@ -33,7 +33,7 @@ async fn apply(url: &DatabaseUrl, migrator: &Migrator) {
 }
 
 /// Runs sqlx's migrator with its defaults, on the files up to the version `last`.
-pub async fn sqlx_migrate_run(url: &DatabaseUrl, last: i64) {
+pub(crate) async fn sqlx_migrate_run(url: &DatabaseUrl, last: i64) {
     apply(url, &Migrator::with_migrations(files_for(url, last).await)).await;
 }
 
@@ -57,7 +57,7 @@ async fn run_from_manual(url: &DatabaseUrl, start: &str, role: &str) {
     connect(url).await.execute(sqlx::raw_sql(AssertSqlSafe(statements))).await.unwrap();
 }
 
-pub async fn run(url: &DatabaseUrl, sql: &'static str) -> Vec<i64> {
+pub(crate) async fn run(url: &DatabaseUrl, sql: &'static str) -> Vec<i64> {
     let rows: Vec<(i64,)> = if url.expose().starts_with("sqlite") {
         let mut connection = SqliteConnection::connect(url.expose()).await.unwrap();
         sqlx::query_as(sql).fetch_all(&mut connection).await.unwrap()

@@ -20,7 +20,7 @@ use aeterna_testkit::server::{Request, Response, serve};
 use crate::support::{MirrorFolder, Origin, TIMEOUT, paths, test_git};
 
 /// An HTTP server that serves one request for each connection, until the process ends.
-pub struct Server {
+pub(crate) struct Server {
     address: SocketAddr,
 }
 
@@ -38,7 +38,7 @@ impl Server {
     }
 }
 
-pub fn served(origin: &Origin) -> (Server, String) {
+pub(crate) fn served(origin: &Origin) -> (Server, String) {
     let root = origin.path().to_owned();
     let server = Server::start(move |request| git_backend::answer(&root, &request));
     let url = server.url(".git");
@@ -223,14 +223,14 @@ fn a_silent_remote_times_out() {
 }
 
 /// Creates a replacement for ssh, which runs a script in place of the remote.
-pub fn fake_ssh(folder: &std::path::Path, script: &str) -> PathBuf {
+pub(crate) fn fake_ssh(folder: &std::path::Path, script: &str) -> PathBuf {
     let path = folder.join("fake-ssh");
     std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     path
 }
 
-pub const RUN_LAST: &str = "for last; do :; done\neval \"exec $last\"";
+pub(crate) const RUN_LAST: &str = "for last; do :; done\neval \"exec $last\"";
 
 #[test]
 fn a_repository_is_fetched_over_ssh() {

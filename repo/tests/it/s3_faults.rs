@@ -22,7 +22,7 @@ use crate::support::{TIMEOUT, s3, s3_reader};
 /// Large enough for several parts.
 const LARGE: usize = 11 << 20;
 
-pub fn open(config: ColdStorageConfig) -> ColdStorage {
+pub(crate) fn open(config: ColdStorageConfig) -> ColdStorage {
     let limits = ColdLimits {
         part_bytes: 5 << 20,
         first_wait: Duration::from_millis(1),
@@ -65,7 +65,7 @@ fn same(a: &Path, b: &Path) -> bool {
         .all(|name| std::fs::read(a.join(name)).unwrap() == std::fs::read(b.join(name)).unwrap())
 }
 
-pub async fn proxied() -> (Proxy, ColdStorageConfig) {
+pub(crate) async fn proxied() -> (Proxy, ColdStorageConfig) {
     let mut config = s3();
     let ColdStorageConfig::S3 { endpoint, .. } = &mut config else { panic!("not S3") };
     let url = url::Url::parse(endpoint.as_deref().unwrap()).unwrap();

@@ -16,31 +16,31 @@ use uuid::Uuid;
 
 use crate::support::{Origin, TIMEOUT, add, test_git};
 
-pub const SHARDS: u32 = 4;
-pub const CLUSTER: Uuid = Uuid::from_u128(7);
+pub(crate) const SHARDS: u32 = 4;
+pub(crate) const CLUSTER: Uuid = Uuid::from_u128(7);
 
-pub struct SharedStorage {
+pub(crate) struct SharedStorage {
     folder: TempDir,
     pub cold: Arc<ColdStorage>,
 }
 
 impl SharedStorage {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let folder = TempDir::new().unwrap();
         let config = ColdStorageConfig::Local { folder: folder.path().join("cold") };
         let cold = Arc::new(ColdStorage::open(config, Default::default()).unwrap());
         Self { folder, cold }
     }
 
-    pub fn cold_folder(&self) -> PathBuf {
+    pub(crate) fn cold_folder(&self) -> PathBuf {
         self.folder.path().join("cold")
     }
 
-    pub fn database(&self) -> DatabaseUrl {
+    pub(crate) fn database(&self) -> DatabaseUrl {
         DatabaseUrl::sqlite(&self.folder.path().join("catalog.db"))
     }
 
-    pub fn config(&self, node: &str) -> ManagerConfig {
+    pub(crate) fn config(&self, node: &str) -> ManagerConfig {
         let mut config = ManagerConfig::new(self.folder.path().join(node));
         config.database = self.database();
         config.git = test_git();
@@ -50,13 +50,13 @@ impl SharedStorage {
         config
     }
 
-    pub async fn open(&self, node: &str) -> Arc<RepoManager> {
+    pub(crate) async fn open(&self, node: &str) -> Arc<RepoManager> {
         RepoManager::open(self.config(node)).await.unwrap()
     }
 
     /// Opens a node that owns every shard under epoch 1, with repositories in all of them, and
     /// everything uploaded.
-    pub async fn owner(&self, node: &str) -> Owner {
+    pub(crate) async fn owner(&self, node: &str) -> Owner {
         let manager = self.open(node).await;
         activate_all(&manager, 1).await;
         let repositories = filled(&manager).await;
@@ -66,18 +66,18 @@ impl SharedStorage {
     }
 }
 
-pub struct Owner {
+pub(crate) struct Owner {
     pub manager: Arc<RepoManager>,
     pub repositories: Vec<(Origin, RepositoryId)>,
     /// Results of a search that finds all of the repositories.
     pub found: Vec<String>,
 }
 
-pub fn quiet() -> ColdProgress {
+pub(crate) fn quiet() -> ColdProgress {
     Arc::new(|_, _| {})
 }
 
-pub async fn activate_all(manager: &RepoManager, epoch: u64) -> Vec<ShardSource> {
+pub(crate) async fn activate_all(manager: &RepoManager, epoch: u64) -> Vec<ShardSource> {
     let mut sources = Vec::new();
     for shard in 0..SHARDS {
         sources.push(manager.activate_shard(shard, epoch, quiet()).await.unwrap().source);
@@ -86,7 +86,7 @@ pub async fn activate_all(manager: &RepoManager, epoch: u64) -> Vec<ShardSource>
 }
 
 /// Waits until cold storage has all commits of the shards, and no work is left.
-pub async fn settled(manager: &RepoManager) {
+pub(crate) async fn settled(manager: &RepoManager) {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let states = manager.shard_states();
@@ -105,7 +105,7 @@ pub async fn settled(manager: &RepoManager) {
     }
 }
 
-pub fn search(manager: &RepoManager, query: &str) -> Vec<String> {
+pub(crate) fn search(manager: &RepoManager, query: &str) -> Vec<String> {
     let visible = manager.visible(DEFAULT_TENANT);
     let request = SearchRequest { context_lines: 1, ..SearchRequest::new(query, visible) };
     let response = manager.index().find(&request).unwrap();
@@ -113,7 +113,7 @@ pub fn search(manager: &RepoManager, query: &str) -> Vec<String> {
 }
 
 /// Adds repositories with one file each, until every shard has one.
-pub async fn filled(manager: &RepoManager) -> Vec<(Origin, RepositoryId)> {
+pub(crate) async fn filled(manager: &RepoManager) -> Vec<(Origin, RepositoryId)> {
     let (mut filled, mut shards) = (Vec::new(), BTreeSet::new());
     while shards.len() < SHARDS as usize {
         let text = format!("needle number {}\nfn found_it() {{}}\n", filled.len());
@@ -125,6 +125,6 @@ pub async fn filled(manager: &RepoManager) -> Vec<(Origin, RepositoryId)> {
     filled
 }
 
-pub fn number_of(index: &ShardSet, id: RepositoryId) -> u32 {
+pub(crate) fn number_of(index: &ShardSet, id: RepositoryId) -> u32 {
     index.number_of(id)
 }

@@ -20,13 +20,13 @@ use crate::support::TIMEOUT;
 const CONNECTIONS: u32 = 2;
 
 /// A database proxy that can stop forwarding data without closing connections.
-pub struct DatabaseProxy {
+pub(crate) struct DatabaseProxy {
     pub url: DatabaseUrl,
     silent: watch::Sender<Arc<AtomicBool>>,
 }
 
 impl DatabaseProxy {
-    pub async fn to(server: &DatabaseUrl) -> Self {
+    pub(crate) async fn to(server: &DatabaseUrl) -> Self {
         let mut url = url::Url::parse(server.expose()).unwrap();
         let server = (url.host_str().unwrap().to_owned(), url.port().unwrap());
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
@@ -46,12 +46,12 @@ impl DatabaseProxy {
     }
 
     /// Stops forwarding data on existing and new connections.
-    pub fn silence(&self) {
+    pub(crate) fn silence(&self) {
         self.silent.borrow().store(true, Ordering::SeqCst);
     }
 
     /// Resumes forwarding, on new connections only.
-    pub fn resume(&self) {
+    pub(crate) fn resume(&self) {
         self.silent.send_replace(Arc::default());
     }
 }

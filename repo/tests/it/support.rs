@@ -17,69 +17,69 @@ use aeterna_repo::{
 use aeterna_testkit::services;
 use tempfile::TempDir;
 
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub struct Origin {
+pub(crate) struct Origin {
     folder: TempDir,
 }
 
 impl Origin {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::with_format("sha1")
     }
 
-    pub fn with_format(format: &str) -> Self {
+    pub(crate) fn with_format(format: &str) -> Self {
         let origin = Self { folder: TempDir::new().unwrap() };
         origin.git(&["init", "-q", "-b", "main", &format!("--object-format={format}")]);
         origin
     }
 
-    pub fn with_file(path: &str, text: &str) -> Self {
+    pub(crate) fn with_file(path: &str, text: &str) -> Self {
         let origin = Self::new();
         origin.write(path, text.as_bytes());
         origin.commit("first");
         origin
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.folder.path()
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         self.path().to_str().unwrap().to_owned()
     }
 
-    pub fn git(&self, arguments: &[&str]) -> String {
+    pub(crate) fn git(&self, arguments: &[&str]) -> String {
         git(self.path(), arguments)
     }
 
-    pub fn write(&self, path: &str, bytes: &[u8]) {
+    pub(crate) fn write(&self, path: &str, bytes: &[u8]) {
         let path = self.path().join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, bytes).unwrap();
     }
 
-    pub fn commit(&self, message: &str) -> String {
+    pub(crate) fn commit(&self, message: &str) -> String {
         self.git(&["add", "-A"]);
         self.git(&["commit", "-q", "--allow-empty", "-m", message]);
         self.head()
     }
 
-    pub fn head(&self) -> String {
+    pub(crate) fn head(&self) -> String {
         self.git(&["rev-parse", "HEAD"])
     }
 
-    pub fn pack(&self) {
+    pub(crate) fn pack(&self) {
         self.git(&["repack", "-q", "-a", "-d"]);
     }
 
-    pub fn loose(&self, id: &str) -> PathBuf {
+    pub(crate) fn loose(&self, id: &str) -> PathBuf {
         self.path().join(".git/objects").join(&id[..2]).join(&id[2..])
     }
 }
 
 /// Runs git without the user's configuration.
-pub fn git(folder: &Path, arguments: &[&str]) -> String {
+pub(crate) fn git(folder: &Path, arguments: &[&str]) -> String {
     let output = Command::new("git")
         .args(arguments)
         .current_dir(folder)
@@ -96,24 +96,24 @@ pub fn git(folder: &Path, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-pub struct MirrorFolder {
+pub(crate) struct MirrorFolder {
     pub folder: TempDir,
 }
 
 impl MirrorFolder {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { folder: TempDir::new().unwrap() }
     }
 
-    pub fn home(&self) -> PathBuf {
+    pub(crate) fn home(&self) -> PathBuf {
         self.folder.path().join("mirror")
     }
 
-    pub fn fetch(&self, url: &str, globs: &[&str]) -> Result<Fetched, GitError> {
+    pub(crate) fn fetch(&self, url: &str, globs: &[&str]) -> Result<Fetched, GitError> {
         self.fetch_with(url, globs, &test_git())
     }
 
-    pub fn fetch_with(
+    pub(crate) fn fetch_with(
         &self,
         url: &str,
         globs: &[&str],
@@ -135,7 +135,7 @@ impl MirrorFolder {
     }
 }
 
-pub fn test_git() -> GitConfig {
+pub(crate) fn test_git() -> GitConfig {
     GitConfig {
         allow_loopback_http: true,
         connect_timeout: TIMEOUT,
@@ -145,7 +145,7 @@ pub fn test_git() -> GitConfig {
 }
 
 /// Returns the sorted paths of a branch's commit, with the ids of their contents.
-pub fn listed(fetched: &Fetched, name: &str) -> Vec<(String, ContentId)> {
+pub(crate) fn listed(fetched: &Fetched, name: &str) -> Vec<(String, ContentId)> {
     let selected = fetched.refs.select(&[name.to_owned()]);
     assert_eq!(selected.len(), 1, "{name} among {:?}", fetched.refs);
     let objects = fetched.mirror.objects(1 << 20).unwrap();
@@ -163,21 +163,21 @@ pub fn listed(fetched: &Fetched, name: &str) -> Vec<(String, ContentId)> {
     files
 }
 
-pub fn paths(fetched: &Fetched, name: &str) -> Vec<String> {
+pub(crate) fn paths(fetched: &Fetched, name: &str) -> Vec<String> {
     listed(fetched, name).into_iter().map(|(path, _)| path).collect()
 }
 
 /// A manager's data folder. Tests reopen it to simulate a restart.
-pub struct Node {
+pub(crate) struct Node {
     pub data: TempDir,
 }
 
 impl Node {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { data: TempDir::new().unwrap() }
     }
 
-    pub fn config(&self) -> ManagerConfig {
+    pub(crate) fn config(&self) -> ManagerConfig {
         let mut config = ManagerConfig::new(self.data.path());
         config.git = test_git();
         config.shards = 2;
@@ -189,17 +189,17 @@ impl Node {
         config
     }
 
-    pub async fn open(&self) -> Arc<RepoManager> {
+    pub(crate) async fn open(&self) -> Arc<RepoManager> {
         RepoManager::open(self.config()).await.unwrap()
     }
 }
 
-pub fn adding(url: &str) -> NewUrl {
+pub(crate) fn adding(url: &str) -> NewUrl {
     NewUrl { url: url.to_owned(), name: None, branches: Vec::new() }
 }
 
 /// Compares a node's copies with the catalog. A single attempt may time out on a busy machine.
-pub async fn compare_copies(manager: &RepoManager) {
+pub(crate) async fn compare_copies(manager: &RepoManager) {
     let deadline = Instant::now() + TIMEOUT;
     while !manager.compare_for_search(false).await {
         assert!(Instant::now() < deadline, "the copies cannot be compared");
@@ -207,14 +207,14 @@ pub async fn compare_copies(manager: &RepoManager) {
     }
 }
 
-pub async fn add(manager: &RepoManager, url: &str, branches: &[&str]) -> Repository {
+pub(crate) async fn add(manager: &RepoManager, url: &str, branches: &[&str]) -> Repository {
     let mut adding = adding(url);
     adding.branches = branches.iter().map(|glob| (*glob).to_owned()).collect();
     let added = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap();
     ready(manager, added.repository.id).await
 }
 
-pub async fn sync(manager: &RepoManager, id: RepositoryId) -> Repository {
+pub(crate) async fn sync(manager: &RepoManager, id: RepositoryId) -> Repository {
     let before = manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().indexed_at;
     manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(manager, id, |repository| {
@@ -223,7 +223,7 @@ pub async fn sync(manager: &RepoManager, id: RepositoryId) -> Repository {
     .await
 }
 
-pub async fn ready(manager: &RepoManager, id: RepositoryId) -> Repository {
+pub(crate) async fn ready(manager: &RepoManager, id: RepositoryId) -> Repository {
     wait(manager, id, |repository| {
         assert_ne!(repository.state, State::Error, "{:?}", repository.last_error);
         repository.state == State::Ready
@@ -231,7 +231,7 @@ pub async fn ready(manager: &RepoManager, id: RepositoryId) -> Repository {
     .await
 }
 
-pub async fn wait(
+pub(crate) async fn wait(
     manager: &RepoManager,
     id: RepositoryId,
     wanted: impl Fn(&Repository) -> bool,
@@ -252,7 +252,7 @@ pub async fn wait(
 }
 
 /// Waits until the files and index of a removed repository are deleted.
-pub async fn gone(manager: &RepoManager, id: RepositoryId, node: &Node) {
+pub(crate) async fn gone(manager: &RepoManager, id: RepositoryId, node: &Node) {
     let deadline = Instant::now() + TIMEOUT;
     let folder = node.config().base_path.join(id.to_string());
     loop {
@@ -267,7 +267,7 @@ pub async fn gone(manager: &RepoManager, id: RepositoryId, node: &Node) {
 }
 
 /// Returns an empty location on the test runner's S3 server.
-pub fn s3() -> ColdStorageConfig {
+pub(crate) fn s3() -> ColdStorageConfig {
     let server = services::require(services::S3);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let access = (url.username().to_owned(), url.password().unwrap_or_default().to_owned());
@@ -285,7 +285,7 @@ pub fn s3() -> ColdStorageConfig {
 }
 
 /// Returns an empty location on the test runner's Azure emulator.
-pub fn azure() -> ColdStorageConfig {
+pub(crate) fn azure() -> ColdStorageConfig {
     let server = services::require(services::AZURE);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let (account, key) = (url.username().to_owned(), url.password().map(str::to_owned));
@@ -305,7 +305,7 @@ pub fn azure() -> ColdStorageConfig {
 
 /// Returns an empty location on the S3 server, with a key that may write and one that may only
 /// read.
-pub fn s3_reader() -> (ColdStorageConfig, ColdStorageConfig) {
+pub(crate) fn s3_reader() -> (ColdStorageConfig, ColdStorageConfig) {
     let writer = s3();
     let mut reader = writer.clone();
     let ColdStorageConfig::S3 { access: Some((key, _)), .. } = &mut reader else {

@@ -24,7 +24,7 @@ const PASSWORD: &str = "Zq8vK2mXw7RtY4pLn9";
 const HOUR: Duration = Duration::from_secs(3600);
 const OFTEN: Duration = Duration::from_millis(200);
 
-pub async fn until(what: &str, holds: impl AsyncFn() -> bool) {
+pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !holds().await {
         assert!(Instant::now() < deadline, "not in time: {what}");
@@ -60,7 +60,7 @@ fn files_in(folder: &Path) -> Vec<PathBuf> {
     paths.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect()
 }
 
-pub fn has_text(folder: &Path, text: &str) -> bool {
+pub(crate) fn has_text(folder: &Path, text: &str) -> bool {
     let mut contents = files_in(folder).into_iter().flat_map(fs::read);
     contents.any(|bytes| String::from_utf8_lossy(&bytes).contains(text))
 }

@@ -11,15 +11,15 @@ use crate::credentials::FIRST;
 use crate::forge_kinds::scripted::{Answer, Asked, Scripted};
 use crate::harness::{Git, GitHost};
 
-pub const PEOPLE: [&str; 3] = ["ann", "bob", "cy"];
-pub const REPOSITORIES: usize = 4;
+pub(crate) const PEOPLE: [&str; 3] = ["ann", "bob", "cy"];
+pub(crate) const REPOSITORIES: usize = 4;
 const SLOW_ANSWER: Duration = Duration::from_millis(700);
 
 /// Indexes of a person and of a repository.
-pub type Grant = (usize, usize);
+pub(crate) type Grant = (usize, usize);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub(crate) enum Condition {
     Healthy,
     TokenExpired,
     Throttling,
@@ -29,7 +29,7 @@ pub enum Condition {
     Paused,
 }
 
-pub struct State {
+pub(crate) struct State {
     pub grants: BTreeSet<Grant>,
     /// A removed grant, and the time until which the API still lists it.
     pub lagging: Option<(Grant, Instant)>,
@@ -40,7 +40,7 @@ pub struct State {
     names: Vec<Vec<String>>,
 }
 
-pub struct GitHub {
+pub(crate) struct GitHub {
     pub api: Scripted,
     pub git: GitHost,
     state: Arc<Mutex<State>>,
@@ -50,7 +50,7 @@ pub struct GitHub {
 
 impl GitHub {
     /// Everyone reads every repository. Each has one file, which is named after its index.
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir(root.path().join("acme")).unwrap();
         let git = GitHost::start(root.path().to_owned(), FIRST);
@@ -76,25 +76,25 @@ impl GitHub {
         this
     }
 
-    pub fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
     }
 
-    pub fn set(&self, condition: Condition) {
+    pub(crate) fn set(&self, condition: Condition) {
         let mut state = self.state();
         (state.condition, state.was_asked) = (condition, false);
     }
 
-    pub fn name(&self, place: usize) -> String {
+    pub(crate) fn name(&self, place: usize) -> String {
         self.state().names[place].last().unwrap().clone()
     }
 
-    pub fn clone_url(&self, place: usize) -> String {
+    pub(crate) fn clone_url(&self, place: usize) -> String {
         self.git.url(&format!("acme/{}.git", self.name(place)))
     }
 
     /// Gives a repository a new name with this prefix. Git redirects its former URLs.
-    pub fn rename(&self, place: usize, prefix: &str) {
+    pub(crate) fn rename(&self, place: usize, prefix: &str) {
         let names = &mut self.state().names[place];
         let name = format!("{prefix}-{place}-{}", names.len());
         let folder = self.root.path().join(format!("acme/{name}.git"));
@@ -106,7 +106,7 @@ impl GitHub {
     }
 }
 
-pub fn account(person: usize) -> Value {
+pub(crate) fn account(person: usize) -> Value {
     json!({"id": person + 1, "login": PEOPLE[person]})
 }
 

@@ -1,6 +1,6 @@
 //! Tests that a change reaches all of a repository: its parts, issues, wiki and pull requests.
 
-pub mod github;
+pub(crate) mod github;
 mod model;
 mod seeded;
 mod seeded_readers;

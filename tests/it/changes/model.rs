@@ -3,11 +3,11 @@
 /// Files of code in a repository that is indexed in parts. Other repositories have two.
 const FILES_IN_PARTS: usize = 12;
 /// The folder that [`Change::ToggleExclusion`] excludes.
-pub const EXCLUDED: &str = "keys/";
-pub const FILES_OF_PULL_REQUEST: [&str; 2] = ["fix.txt", "keys/fix.txt"];
+pub(super) const EXCLUDED: &str = "keys/";
+pub(super) const FILES_OF_PULL_REQUEST: [&str; 2] = ["fix.txt", "keys/fix.txt"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(super) enum Kind {
     Plain,
     Parts,
     Folder,
@@ -18,7 +18,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 6] = [
         Self::Plain,
         Self::Parts,
         Self::Folder,
@@ -28,29 +28,29 @@ impl Kind {
     ];
 
     /// Returns the first part of the repository's name.
-    pub fn owner(self) -> String {
+    pub(super) fn owner(self) -> String {
         format!("{self:?}").to_lowercase()
     }
 
-    pub fn is_on_forge(self) -> bool {
+    pub(super) fn is_on_forge(self) -> bool {
         self.has_issues() || self.has_pull_request()
     }
 
-    pub fn has_parts(self) -> bool {
+    pub(super) fn has_parts(self) -> bool {
         matches!(self, Self::Parts | Self::ForgeAll)
     }
 
-    pub fn has_issues(self) -> bool {
+    pub(super) fn has_issues(self) -> bool {
         matches!(self, Self::ForgeIssues | Self::ForgeAll)
     }
 
-    pub fn has_pull_request(self) -> bool {
+    pub(super) fn has_pull_request(self) -> bool {
         matches!(self, Self::ForgePulls | Self::ForgeAll)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub(super) enum Change {
     /// `repo add`, or `connect` for a repository on a forge.
     Add,
     Push,
@@ -71,7 +71,7 @@ pub enum Change {
 
 impl Change {
     /// The changes that need a request to the cluster.
-    pub const REQUESTS: [Self; 9] = [
+    pub(super) const REQUESTS: [Self; 9] = [
         Self::Add,
         Self::Push,
         Self::Rename,
@@ -83,7 +83,7 @@ impl Change {
         Self::Disconnect,
     ];
     /// The changes that the cluster has to notice by itself.
-    pub const ON_FORGE: [Self; 5] = [
+    pub(super) const ON_FORGE: [Self; 5] = [
         Self::PushOnForge,
         Self::RenameOnForge,
         Self::TogglePrivateOnForge,
@@ -93,13 +93,13 @@ impl Change {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Caller {
+pub(super) enum Caller {
     Administrator,
     Developer,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
+pub(super) enum Question {
     List,
     Code,
     Issues,
@@ -108,13 +108,13 @@ pub enum Question {
 }
 
 impl Question {
-    pub const ALL: [Self; 5] =
+    pub(super) const ALL: [Self; 5] =
         [Self::List, Self::Code, Self::Issues, Self::Wiki, Self::PullRequests];
 }
 
 /// The state outside the cluster, which a failover leaves alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Upstream {
+pub(super) struct Upstream {
     pub pushes: usize,
     pub renames: usize,
     pub is_private: bool,
@@ -123,7 +123,7 @@ pub struct Upstream {
 
 /// The state in the database.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Stored {
+pub(super) struct Stored {
     pub record: Option<Record>,
     /// The record while the forge lacks the repository.
     pub hidden: Option<Record>,
@@ -135,7 +135,7 @@ pub struct Stored {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Record {
+pub(super) struct Record {
     renames: usize,
     is_private: bool,
     /// A connection does not remove a repository that was there before it.
@@ -145,32 +145,32 @@ pub struct Record {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Model {
+pub(super) struct Model {
     pub kind: Kind,
     pub upstream: Upstream,
     pub stored: Stored,
 }
 
 impl Model {
-    pub fn new(kind: Kind) -> Self {
+    pub(super) fn new(kind: Kind) -> Self {
         Self { kind, upstream: Upstream::default(), stored: Stored::default() }
     }
 
-    pub fn name(&self) -> String {
+    pub(super) fn name(&self) -> String {
         self.name_after(self.stored.record.unwrap_or_default().renames)
     }
 
-    pub fn name_after(&self, renames: usize) -> String {
+    pub(super) fn name_after(&self, renames: usize) -> String {
         format!("{}/name{renames}", self.kind.owner())
     }
 
     /// Returns the paths of the code. Each push adds one.
-    pub fn files(&self) -> impl Iterator<Item = String> {
+    pub(super) fn files(&self) -> impl Iterator<Item = String> {
         let count = self.upstream.pushes + if self.kind.has_parts() { FILES_IN_PARTS } else { 2 };
         (0..count).map(|number| format!("{}{number}.txt", ["", EXCLUDED][number % 2]))
     }
 
-    pub fn allows(&self, change: Change, can_fetch: bool) -> bool {
+    pub(super) fn allows(&self, change: Change, can_fetch: bool) -> bool {
         let is_connected = self.stored.listed.is_some();
         let Some(record) = self.stored.record else {
             return match (is_connected, self.upstream.is_deleted) {
@@ -196,7 +196,7 @@ impl Model {
         }
     }
 
-    pub fn apply(&mut self, change: Change) {
+    pub(super) fn apply(&mut self, change: Change) {
         match change {
             Change::Add if self.kind.is_on_forge() => {
                 if std::mem::take(&mut self.stored.is_excluded) {
@@ -228,7 +228,7 @@ impl Model {
         self.poll_forge();
     }
 
-    pub fn go_back(&mut self, to: Stored) {
+    pub(super) fn go_back(&mut self, to: Stored) {
         self.stored = to;
         self.poll_forge();
     }
@@ -256,7 +256,7 @@ impl Model {
     }
 
     /// Returns the repository's results as `name:path`, or its state as `name:state`.
-    pub fn answer(&self, caller: Caller, question: Question) -> Vec<String> {
+    pub(super) fn answer(&self, caller: Caller, question: Question) -> Vec<String> {
         let Some(record) = self.stored.record else { return Vec::new() };
         if caller == Caller::Developer && (record.is_private || self.stored.is_forbidden) {
             return Vec::new();

@@ -11,7 +11,7 @@ const SEED_OF_SHORT_RUN: u64 = 2;
 /// How often a long run has each fault.
 const PASSES_OF_LONG_RUN: usize = 3;
 
-pub fn seed_and_passes() -> (u64, usize) {
+pub(super) fn seed_and_passes() -> (u64, usize) {
     match std::env::var(SEED_VARIABLE) {
         Ok(seed) => (seed.parse().expect("a seed is a number"), PASSES_OF_LONG_RUN),
         Err(_) => (SEED_OF_SHORT_RUN, 1),

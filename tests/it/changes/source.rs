@@ -10,11 +10,11 @@ use crate::harness::Git;
 use crate::pull_requests::fake_pull_request;
 
 /// With this setting, twelve large files make three parts.
-pub const PART_BYTES: &str = "cluster.part_bytes=10000";
+pub(super) const PART_BYTES: &str = "cluster.part_bytes=10000";
 const LARGE_FILE_BYTES: usize = 2000;
 const TIME: &str = "2026-01-02T03:04:05Z";
 
-pub struct Source {
+pub(super) struct Source {
     kind: Kind,
     forge: Forge,
     pull_requests: Vec<Value>,
@@ -22,7 +22,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub fn new(model: &Model) -> Self {
+    pub(super) fn new(model: &Model) -> Self {
         let (kind, forge) = (model.kind, Forge::start());
         forge.host.change_account("");
         let account = json!({"id": 7, "login": kind.owner()});
@@ -61,7 +61,7 @@ impl Source {
     }
 
     /// Returns the argument for `repo add` or `connect`.
-    pub fn url(&self) -> String {
+    pub(super) fn url(&self) -> String {
         match self.kind {
             Kind::Folder => self.forge.git.url(),
             kind if kind.is_on_forge() => self.forge.host.url(&kind.owner()),
@@ -69,12 +69,12 @@ impl Source {
         }
     }
 
-    pub fn clone_url(&self) -> String {
+    pub(super) fn clone_url(&self) -> String {
         self.forge.host.url("app/.git")
     }
 
     /// Adds the model's new files.
-    pub fn push(&self, model: &Model) {
+    pub(super) fn push(&self, model: &Model) {
         for path in model.files().filter(|path| !self.forge.git.path().join(path).exists()) {
             self.write(&path, if self.kind.has_parts() { LARGE_FILE_BYTES } else { 0 });
         }
@@ -84,7 +84,7 @@ impl Source {
     }
 
     /// Makes the forge's API answer as the model says.
-    pub fn list(&self, model: &Model) {
+    pub(super) fn list(&self, model: &Model) {
         let (forge, upstream) = (&self.forge, model.upstream);
         if upstream.is_deleted {
             forge.has(&[]);
@@ -107,7 +107,7 @@ impl Source {
     }
 
     /// Makes fetches fail, or work again. A forge's API still answers.
-    pub fn set_gone(&self, is_gone: bool) {
+    pub(super) fn set_gone(&self, is_gone: bool) {
         self.forge.host.cut(is_gone);
         if self.kind == Kind::Folder {
             let (here, away) =

@@ -35,7 +35,7 @@ struct Answer {
     gaps: Vec<String>,
 }
 
-pub struct World {
+pub(super) struct World {
     cluster: Cluster,
     pub database: Database,
     pub models: Vec<Model>,
@@ -52,7 +52,7 @@ pub struct World {
 
 impl World {
     /// Starts a cluster, and adds a repository of each kind.
-    pub fn start(nodes: usize, replicas: u64, kinds: &[Kind]) -> Self {
+    pub(super) fn start(nodes: usize, replicas: u64, kinds: &[Kind]) -> Self {
         let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
         let own = [
             token_file(folder.path()),
@@ -88,11 +88,11 @@ impl World {
     }
 
     /// Records a step, for the report of a failure.
-    pub fn note(&mut self, step: &str) {
+    pub(super) fn note(&mut self, step: &str) {
         self.steps.push(format!("{:6.1} s  {step}", self.begun.elapsed().as_secs_f64()));
     }
 
-    pub fn change(&mut self, place: usize, change: Change) {
+    pub(super) fn change(&mut self, place: usize, change: Change) {
         let name = self.models[place].name();
         self.note(&format!("{change:?} {name}"));
         assert!(self.models[place].allows(change, self.can_fetch));
@@ -135,7 +135,7 @@ impl World {
         self.request(command);
     }
 
-    pub fn poll_forge(&self, place: usize) {
+    pub(super) fn poll_forge(&self, place: usize) {
         self.request(&["connect", "sync", &self.sources[place].url(), "--wait"]);
     }
 
@@ -174,7 +174,7 @@ impl World {
     }
 
     /// Runs a command once. Each step uses another node.
-    pub fn cli(&self, arguments: &[&str]) -> Result<String, String> {
+    pub(super) fn cli(&self, arguments: &[&str]) -> Result<String, String> {
         let nodes = self.running();
         let mut command = self.cluster.client(nodes[self.steps.len() % nodes.len()], arguments);
         let Ran { code, stdout, stderr } = run(command.env("AETERNA_TOKEN", ADMINISTRATOR));
@@ -203,7 +203,7 @@ impl World {
     }
 
     /// Returns the node that owns each part of a repository, or all nodes if it is not added.
-    pub fn owners(&self, place: usize) -> Vec<usize> {
+    pub(super) fn owners(&self, place: usize) -> Vec<usize> {
         if self.models[place].stored.record.is_none() {
             return self.running();
         }
@@ -220,25 +220,25 @@ impl World {
         parts.iter().map(owner).collect()
     }
 
-    pub fn kill(&mut self, node: usize) {
+    pub(super) fn kill(&mut self, node: usize) {
         self.cluster.kill(node);
         self.down = Some(node);
         self.note(&format!("node-{} is killed", node + 1));
     }
 
-    pub fn start_again(&mut self) {
+    pub(super) fn start_again(&mut self) {
         self.note("the node starts again");
         self.cluster.start_again(self.down.take().unwrap());
     }
 
-    pub fn set_remotes_gone(&mut self, are_gone: bool) {
+    pub(super) fn set_remotes_gone(&mut self, are_gone: bool) {
         self.note(if are_gone { "the remotes are gone" } else { "the remotes are back" });
         self.can_fetch = !are_gone;
         self.sources.iter().for_each(|source| source.set_gone(are_gone));
     }
 
     /// Calls `changes`, and takes the database back to the time before them.
-    pub fn lose(&mut self, changes: impl FnOnce(&mut Self)) {
+    pub(super) fn lose(&mut self, changes: impl FnOnce(&mut Self)) {
         self.note("the database is copied");
         let (snapshot, earlier) = (self.database.snapshot(), self.models.clone());
         changes(self);
@@ -350,13 +350,13 @@ impl World {
     }
 
     /// Waits until the cluster is quiet, and every node answers like the model.
-    pub fn check(&mut self) {
+    pub(super) fn check(&mut self) {
         self.quiet_answers();
         self.note("all answers are right");
     }
 
     /// Checks that restarting all nodes changes no answer.
-    pub fn check_restart(&mut self) {
+    pub(super) fn check_restart(&mut self) {
         let before = self.quiet_answers();
         self.note("all nodes are killed and started again");
         self.running().into_iter().for_each(|node| self.cluster.kill(node));

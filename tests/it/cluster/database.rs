@@ -8,7 +8,7 @@ use super::{NEVER_DEAD, SOON, found, repositories, results};
 use crate::harness::{Cluster, Database, POSTGRES, Request, TcpProxy, free_address, server};
 
 /// Creates a database and an interruptible connection to it.
-pub fn database() -> (Database, TcpProxy, String) {
+pub(super) fn database() -> (Database, TcpProxy, String) {
     let [.., server, _] = server(POSTGRES);
     let (database, proxy) = (Database::new(), TcpProxy::to(server.parse().unwrap()));
     let setting = format!("database_url={}", database.behind(&proxy));

@@ -60,7 +60,7 @@ fn repositories(count: usize) -> Vec<Git> {
 }
 
 /// Moves the shard of a repository to a node. Tests cannot rely on the initial placement of shards.
-pub fn give(cluster: &Cluster, via: usize, repository: &str, node: usize) {
+pub(crate) fn give(cluster: &Cluster, via: usize, repository: &str, node: usize) {
     let about = cluster.get(via, &format!("/api/v1/repos/{}", escape(repository))).json();
     let (shard, name) = (about["shard"].to_string(), cluster.nodes[node].name.clone());
     let moved = cluster.cli(via, &["shard", "move", &shard, &name]);

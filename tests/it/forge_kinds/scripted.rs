@@ -11,13 +11,13 @@ use crate::forges::succeeded;
 use crate::harness::Server;
 
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub(crate) struct Asked {
     pub path: String,
     pub query: String,
     pub has_credential: bool,
 }
 
-pub enum Answer {
+pub(crate) enum Answer {
     Json(Value),
     /// JSON after Gerrit's prefix.
     Gerrit(Value),
@@ -28,37 +28,39 @@ pub enum Answer {
     Metered(Value, u32),
 }
 
-pub struct Scripted {
+pub(crate) struct Scripted {
     address: SocketAddr,
     asked: Arc<Mutex<Vec<Asked>>>,
 }
 
 impl Scripted {
     /// `script` gets a request and all earlier ones.
-    pub fn start(script: impl Fn(&Asked, &[Asked]) -> Answer + Send + Sync + 'static) -> Self {
+    pub(crate) fn start(
+        script: impl Fn(&Asked, &[Asked]) -> Answer + Send + Sync + 'static,
+    ) -> Self {
         let asked = Arc::<Mutex<Vec<Asked>>>::default();
         let shared = Arc::clone(&asked);
         let address = serve(move |request| Some(answer(&request, &shared, &script))).unwrap();
         Self { address, asked }
     }
 
-    pub fn url(&self, path: &str) -> String {
+    pub(crate) fn url(&self, path: &str) -> String {
         format!("http://{}/{path}", self.address)
     }
 
-    pub fn add_credential(&self, server: &Server, token: &str) {
+    pub(crate) fn add_credential(&self, server: &Server, token: &str) {
         let mut command = server.command(&["credential", "add", &self.address.to_string()]);
         command.env("AETERNA_TOKEN", token);
         succeeded(&add_password(command, SECRETS[0]));
     }
 
     /// Returns the number of requests whose path contains a text.
-    pub fn count(&self, text: &str) -> usize {
+    pub(crate) fn count(&self, text: &str) -> usize {
         self.asked.lock().unwrap().iter().filter(|one| one.path.contains(text)).count()
     }
 
     /// Returns the paths of the requests with a credential.
-    pub fn signed_paths(&self) -> Vec<String> {
+    pub(crate) fn signed_paths(&self) -> Vec<String> {
         let asked = self.asked.lock().unwrap();
         asked.iter().filter(|one| one.has_credential).map(|one| one.path.clone()).collect()
     }

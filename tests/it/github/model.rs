@@ -11,11 +11,11 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 
-pub const CLIENT_ID: &str = "Iv1.aeterna";
-pub const CLIENT_SECRET: &str = "the-secret-of-the-app";
+pub(super) const CLIENT_ID: &str = "Iv1.aeterna";
+pub(super) const CLIENT_SECRET: &str = "the-secret-of-the-app";
 /// Part of every code and token, to find them where they must not be.
-pub const SECRET_MARK: &str = "Issued";
-pub const USER_CODE: &str = "WDJB-MJHT";
+pub(super) const SECRET_MARK: &str = "Issued";
+pub(super) const USER_CODE: &str = "WDJB-MJHT";
 /// The organisations; each one's id is its position.
 const ORGANIZATIONS: [&str; 2] = ["Acme", "Other"];
 
@@ -29,7 +29,7 @@ struct Person {
 }
 
 #[derive(Default)]
-pub struct State {
+pub(super) struct State {
     people: HashMap<u64, Person>,
     /// The account that is signed in to GitHub in the browser.
     pub in_browser: u64,
@@ -48,7 +48,7 @@ pub struct State {
     answers: HashMap<String, Response>,
 }
 
-pub struct Model {
+pub(super) struct Model {
     pub address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
@@ -62,7 +62,7 @@ struct Call {
 }
 
 impl Model {
-    pub fn start() -> Self {
+    pub(super) fn start() -> Self {
         let state = Arc::<Mutex<State>>::default();
         let shared = Arc::clone(&state);
         let address = serve(move |request| {
@@ -72,27 +72,27 @@ impl Model {
         Self { address: address.unwrap(), state }
     }
 
-    pub fn url(&self) -> String {
+    pub(super) fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    pub fn state(&self) -> MutexGuard<'_, State> {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
     }
 
     /// Creates or changes an account, and signs it in to GitHub in the browser.
-    pub fn set_person(&self, id: u64, login: &str, groups: &[&str]) {
+    pub(super) fn set_person(&self, id: u64, login: &str, groups: &[&str]) {
         let groups = groups.iter().map(|&group| group.to_owned()).collect();
         let mut state = self.state();
         state.people.insert(id, Person { login: login.to_owned(), groups });
         state.in_browser = id;
     }
 
-    pub fn set_answer(&self, path: &str, status: u16, header: &str, body: &Value) {
+    pub(super) fn set_answer(&self, path: &str, status: u16, header: &str, body: &Value) {
         self.state().answers.insert(path.to_owned(), answer(status, body).headers(header));
     }
 
-    pub fn remove_answer(&self, path: &str) {
+    pub(super) fn remove_answer(&self, path: &str) {
         self.state().answers.remove(path);
     }
 }

@@ -8,7 +8,7 @@ use aeterna_testkit::server::{Response, serve};
 use serde_json::Value;
 
 /// A fake API server that needs no authentication.
-pub struct ApiHost {
+pub(crate) struct ApiHost {
     address: SocketAddr,
     answers: Arc<Mutex<HashMap<String, Response>>>,
     /// The last body that each path has received.
@@ -16,7 +16,7 @@ pub struct ApiHost {
 }
 
 impl ApiHost {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let answers = Arc::<Mutex<HashMap<String, Response>>>::default();
         let shared = Arc::clone(&answers);
         let bodies = Arc::<Mutex<HashMap<String, Vec<u8>>>>::default();
@@ -31,16 +31,16 @@ impl ApiHost {
     }
 
     /// Sets the answer for a path. An answer for a path with a query takes precedence.
-    pub fn set_answer(&self, target: &str, status: u16, header: &str, body: Value) {
+    pub(crate) fn set_answer(&self, target: &str, status: u16, header: &str, body: Value) {
         let answer = Response::new(status, body.to_string()).headers(header);
         self.answers.lock().unwrap().insert(target.to_owned(), answer);
     }
 
-    pub fn last_body(&self, path: &str) -> String {
+    pub(crate) fn last_body(&self, path: &str) -> String {
         String::from_utf8_lossy(&self.bodies.lock().unwrap()[path]).into_owned()
     }
 
-    pub fn url(&self, path: &str) -> String {
+    pub(crate) fn url(&self, path: &str) -> String {
         format!("http://{}/{path}", self.address)
     }
 }

@@ -22,14 +22,14 @@ const KEY_FILE: &str = "cluster.key";
 const NOT_UPLOADED: &str = "code_search_shards_not_uploaded";
 
 #[derive(Clone, Debug)]
-pub struct ClusterNode {
+pub(crate) struct ClusterNode {
     pub name: String,
     pub pid: u64,
     pub http: SocketAddr,
     gossip: SocketAddr,
 }
 
-pub struct Cluster {
+pub(crate) struct Cluster {
     /// Every start of a node has an entry. This is declared first, so that the nodes are killed before their folder is
     /// removed.
     processes: Vec<NodeProcess>,
@@ -41,7 +41,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn start(nodes: usize, settings: &[&str]) -> Self {
+    pub(crate) fn start(nodes: usize, settings: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         catalog::create_in(folder.path(), settings);
         let mut cluster = Self::start_in(folder.path().to_owned(), nodes, settings);
@@ -49,14 +49,14 @@ impl Cluster {
         cluster
     }
 
-    pub fn start_in(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
+    pub(crate) fn start_in(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
         let mut cluster = Self::prepare(path, nodes, settings);
         cluster.start_all();
         cluster
     }
 
     /// Returns a cluster whose nodes do not run yet.
-    pub fn prepare(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
+    pub(crate) fn prepare(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
         std::fs::create_dir_all(&path).unwrap();
         create_key(&path.join(KEY_FILE));
         let node = |number| ClusterNode {
@@ -75,17 +75,17 @@ impl Cluster {
         }
     }
 
-    pub fn start_all(&mut self) {
+    pub(crate) fn start_all(&mut self) {
         (0..self.nodes.len()).for_each(|node| self.begin_again(node, "127.0.0.1:0"));
         (0..self.nodes.len()).for_each(|node| self.opened(node));
     }
 
-    pub fn data(&self, node: usize) -> PathBuf {
+    pub(crate) fn data(&self, node: usize) -> PathBuf {
         self.path.join(format!("node-{}", node + 1))
     }
 
     /// Returns a command with the configuration of a node.
-    pub fn command_of(&self, node: usize, arguments: &[&str]) -> Command {
+    pub(crate) fn command_of(&self, node: usize, arguments: &[&str]) -> Command {
         let gossip: Vec<SocketAddr> = self.nodes.iter().map(|node| node.gossip).collect();
         let mut own = node_settings(&format!("node-{}", node + 1), gossip[node], &gossip, 12);
         own.extend(storage_settings(&self.path));
@@ -98,18 +98,18 @@ impl Cluster {
     }
 
     /// Adds a setting for the nodes that are restarted from now on.
-    pub fn set_for_restarts(&mut self, setting: &str) {
+    pub(crate) fn set_for_restarts(&mut self, setting: &str) {
         self.settings.push(setting.to_owned());
     }
 
     /// Restarts a node with the same gossip address.
-    pub fn start_again(&mut self, node: usize) {
+    pub(crate) fn start_again(&mut self, node: usize) {
         self.begin_again(node, "127.0.0.1:0");
         self.opened(node);
     }
 
     /// Restarts a node without waiting until it listens at `http`.
-    pub fn begin_again(&mut self, node: usize, http: &str) {
+    pub(crate) fn begin_again(&mut self, node: usize, http: &str) {
         let _ = std::fs::remove_file(self.data(node).join("server.json"));
         let mut command = self.command_of(node, &["serve", "--stop-with-stdin"]);
         command.arg("--set").arg(format!("listen={http}"));
@@ -129,7 +129,7 @@ impl Cluster {
     }
 
     /// Waits until a started node listens.
-    pub fn opened(&mut self, node: usize) {
+    pub(crate) fn opened(&mut self, node: usize) {
         let (file, mut facts) = (self.data(node).join("server.json"), Value::Null);
         let listens = self.process(node).wait_until(START, || {
             facts = serde_json::from_slice(&std::fs::read(&file).unwrap_or_default())
@@ -141,14 +141,14 @@ impl Cluster {
     }
 
     /// Kills a node, and waits until the system has released its files and ports.
-    pub fn kill(&mut self, node: usize) {
+    pub(crate) fn kill(&mut self, node: usize) {
         self.signal(node, "-KILL");
         self.ended(node);
     }
 
     /// Waits until a node has exited, and returns its exit status.
     #[track_caller]
-    pub fn ended(&mut self, node: usize) -> String {
+    pub(crate) fn ended(&mut self, node: usize) -> String {
         let (process, begun) = (self.process(node), Instant::now());
         loop {
             // `wait` would close the node's standard input, and so stop a node that does not end by itself.
@@ -163,13 +163,13 @@ impl Cluster {
 
     /// Waits until a node has uploaded all changes of its shards to cold storage.
     #[track_caller]
-    pub fn uploaded(&self, node: usize) {
+    pub(crate) fn uploaded(&self, node: usize) {
         self.wait_until("uploaded", || self.metric(node, NOT_UPLOADED) == Some(0.0));
     }
 
     /// Waits until cold storage has this many mirrors, and all changes of all shards.
     #[track_caller]
-    pub fn wait_for_backups(&self, repositories: usize) {
+    pub(crate) fn wait_for_backups(&self, repositories: usize) {
         let mirrors = self.path.join("cold/mirrors");
         let has_manifest = |mirror: std::fs::DirEntry| {
             let manifests = std::fs::read_dir(mirror.path().join("manifests"));
@@ -186,7 +186,7 @@ impl Cluster {
 
     /// Waits until this many replicas exist and have everything that was committed before the call.
     #[track_caller]
-    pub fn copied(&self, copies: u64) {
+    pub(crate) fn copied(&self, copies: u64) {
         let all = |name: &str| -> Vec<f64> {
             let of = |node| self.metric(node, name).unwrap_or_else(|| panic!("no {name}"));
             (0..self.nodes.len()).map(of).collect()
@@ -202,14 +202,14 @@ impl Cluster {
     }
 
     /// Returns a metric of a node; `name` includes the labels.
-    pub fn metric(&self, node: usize, name: &str) -> Option<f64> {
+    pub(crate) fn metric(&self, node: usize, name: &str) -> Option<f64> {
         let text = self.get(node, "/metrics").text();
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         line.map(|value| value.parse().unwrap())
     }
 
     #[track_caller]
-    pub fn wait_until(&self, what: &str, holds: impl Fn() -> bool) {
+    pub(crate) fn wait_until(&self, what: &str, holds: impl Fn() -> bool) {
         let begun = Instant::now();
         while !holds() {
             assert!(begun.elapsed() < SETTLE, "not {what}");
@@ -217,32 +217,32 @@ impl Cluster {
         }
     }
 
-    pub fn log(&self, node: usize) -> String {
+    pub(crate) fn log(&self, node: usize) -> String {
         let path = self.path.join(format!("node-{}/log", node + 1));
         std::fs::read_to_string(path).unwrap_or_default()
     }
 
-    pub fn get(&self, node: usize, target: &str) -> Reply {
+    pub(crate) fn get(&self, node: usize, target: &str) -> Reply {
         Request::new("GET", target).send(self.nodes[node].http)
     }
 
-    pub fn search(&self, node: usize, query: &str, parameters: &str) -> Reply {
+    pub(crate) fn search(&self, node: usize, query: &str, parameters: &str) -> Reply {
         self.get(node, &format!("/api/v1/search?q={}{parameters}", escape(query)))
     }
 
-    pub fn client(&self, node: usize, arguments: &[&str]) -> Command {
+    pub(crate) fn client(&self, node: usize, arguments: &[&str]) -> Command {
         let mut command = aeterna(arguments);
         command.env("AETERNA_SERVER", format!("http://{}", self.nodes[node].http));
         command
     }
 
-    pub fn cli(&self, node: usize, arguments: &[&str]) -> Ran {
+    pub(crate) fn cli(&self, node: usize, arguments: &[&str]) -> Ran {
         run(&mut self.client(node, arguments))
     }
 
     /// Adds a repository through a node and waits until it can be searched.
     #[track_caller]
-    pub fn add(&self, node: usize, url: &str) -> Value {
+    pub(crate) fn add(&self, node: usize, url: &str) -> Value {
         let ran = self.cli(node, &["repo", "add", url, "--wait", "--json"]);
         assert_eq!(ran.code, 0, "{ran:?}");
         serde_json::from_str(&ran.stdout).unwrap()
@@ -250,18 +250,23 @@ impl Cluster {
 
     /// Adds a repository and waits until its symbols and authors are indexed, after which answers no longer change.
     #[track_caller]
-    pub fn add_whole(&self, node: usize, url: &str) {
+    pub(crate) fn add_whole(&self, node: usize, url: &str) {
         let id = self.add(node, url)["id"].as_str().unwrap().to_owned();
         wait_until_whole(&id, |target| self.get(node, target));
     }
 
-    pub fn status(&self, node: usize) -> Value {
+    pub(crate) fn status(&self, node: usize) -> Value {
         self.get(node, "/api/v1/cluster").json()
     }
 
     /// Polls the cluster's status on a node until `wanted` accepts it, and returns it.
     #[track_caller]
-    pub fn wait_for(&self, node: usize, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) fn wait_for(
+        &self,
+        node: usize,
+        what: &str,
+        wanted: impl Fn(&Value) -> bool,
+    ) -> Value {
         let begun = Instant::now();
         loop {
             let status = self.status(node);
@@ -275,7 +280,7 @@ impl Cluster {
 
     /// Waits until every shard is served, this many nodes are alive, and all others are known to be dead.
     #[track_caller]
-    pub fn settled(&self, node: usize, alive: usize) -> Value {
+    pub(crate) fn settled(&self, node: usize, alive: usize) -> Value {
         self.wait_for(node, "settled", |status| {
             let nodes = status["nodes"].as_array().unwrap();
             let of = |state: &str| nodes.iter().filter(|node| node["state"] == state).count();
@@ -289,7 +294,7 @@ impl Cluster {
     /// Waits until every node is settled, and knows the newest shard map and the last start of each other node. What
     /// one node has heard by gossip may be from before a move or a restart.
     #[track_caller]
-    pub fn all_settled(&self) {
+    pub(crate) fn all_settled(&self) {
         let count = self.nodes.len();
         for (node, ClusterNode { name, .. }) in self.nodes.iter().enumerate() {
             let known = |status: &Value| {
@@ -311,12 +316,12 @@ impl Cluster {
         (0..count).for_each(|node| _ = self.settled(node, count));
     }
 
-    pub fn signal(&self, node: usize, signal: &str) {
+    pub(crate) fn signal(&self, node: usize, signal: &str) {
         send_signal(self.nodes[node].pid, signal);
     }
 
     /// Returns the index of the node that owns a repository's shard.
-    pub fn owner_of(&self, via: usize, repository: &str) -> usize {
+    pub(crate) fn owner_of(&self, via: usize, repository: &str) -> usize {
         let text = "the map names an owner";
         let reply = self.get(via, &format!("/api/v1/repos/{}", escape(repository)));
         let shard = reply.json()["shard"].as_u64().expect("the shard of a repository");
@@ -326,7 +331,7 @@ impl Cluster {
     }
 
     /// Stops all nodes at once, and returns the first exit code that is not 0.
-    pub fn stop(&mut self) -> i32 {
+    pub(crate) fn stop(&mut self) -> i32 {
         let stop = |node| {
             let status = self.process(node).wait(SETTLE).unwrap();
             let status =
@@ -354,7 +359,7 @@ fn create_key(path: &Path) {
 ///
 /// On a busy machine, the catalog may be too slow to report the state of new copies. The note about that is removed,
 /// too.
-pub fn comparable_answer(answer: &Value) -> Value {
+pub(crate) fn comparable_answer(answer: &Value) -> Value {
     let mut answer = answer.clone();
     let stats = answer["stats"].as_object_mut().unwrap();
     stats.remove("durationMs");

@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 use tonic::transport::server::TcpIncoming;
 
 #[derive(Clone, Debug)]
-pub struct Span {
+pub(crate) struct Span {
     pub node: String,
     pub name: String,
     /// Ids in hexadecimal, as in `traceparent`.
@@ -30,18 +30,18 @@ pub struct Span {
 }
 
 impl Span {
-    pub fn attribute(&self, name: &str) -> Option<&str> {
+    pub(crate) fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 }
 
-pub struct Collector {
+pub(crate) struct Collector {
     address: SocketAddr,
     spans: Arc<Mutex<Vec<Span>>>,
 }
 
 impl Collector {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let spans = Arc::<Mutex<Vec<Span>>>::default();
         let kept = Arc::clone(&spans);
         let address = serve(move |request| {
@@ -52,7 +52,7 @@ impl Collector {
         Self { address: address.unwrap(), spans }
     }
 
-    pub fn start_grpc() -> Self {
+    pub(crate) fn start_grpc() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let address = listener.local_addr().unwrap();
@@ -68,15 +68,15 @@ impl Collector {
         Self { address, spans }
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    pub fn setting(&self) -> String {
+    pub(crate) fn setting(&self) -> String {
         format!("traces.endpoint={}", self.url())
     }
 
-    pub fn spans(&self) -> Vec<Span> {
+    pub(crate) fn spans(&self) -> Vec<Span> {
         self.spans.lock().unwrap().clone()
     }
 }

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::cluster::SETTLE;
 use super::{Cluster, evidence, send_signal};
 
-pub struct ExtraNode {
+pub(crate) struct ExtraNode {
     /// Declared first, so that the node ends before its folder is removed.
     child: NodeProcess,
     folder: TempDir,
@@ -18,7 +18,7 @@ pub struct ExtraNode {
 impl ExtraNode {
     /// Starts a node with the configuration of a node of the cluster, but with another disk and address, and waits
     /// until it listens.
-    pub fn start(cluster: &Cluster, node: usize, settings: &[&str]) -> Self {
+    pub(crate) fn start(cluster: &Cluster, node: usize, settings: &[&str]) -> Self {
         // Without a key, the node would send no requests to cold storage.
         let extra_node = Self::begin(cluster, node, settings, "some", "one");
         cluster.wait_until("open", || !extra_node.facts().is_null());
@@ -26,7 +26,7 @@ impl ExtraNode {
     }
 
     /// Starts a node with a key and a secret for cold storage, without waiting until it listens.
-    pub fn begin(
+    pub(crate) fn begin(
         cluster: &Cluster,
         node: usize,
         settings: &[&str],
@@ -45,20 +45,20 @@ impl ExtraNode {
         Self { child, folder }
     }
 
-    pub fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         self.child.log()
     }
 
-    pub fn signal(&self, signal: &str) {
+    pub(crate) fn signal(&self, signal: &str) {
         send_signal(self.child.id().unwrap(), signal);
     }
 
-    pub fn ended(&mut self) -> Option<i32> {
+    pub(crate) fn ended(&mut self) -> Option<i32> {
         self.child.wait(SETTLE).unwrap().expect("the node ends").code()
     }
 
     /// Returns the content of `server.json`, or null until the node listens.
-    pub fn facts(&self) -> Value {
+    pub(crate) fn facts(&self) -> Value {
         let text = std::fs::read(self.folder.path().join("server.json")).unwrap_or_default();
         serde_json::from_slice(&text).unwrap_or_default()
     }

@@ -5,21 +5,21 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-pub struct Git {
+pub(crate) struct Git {
     folder: TempDir,
     name: String,
 }
 
 impl Git {
     /// Creates an empty repository with the branch `main`, in a folder `owner/<name>`.
-    pub fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         let git = Self { folder: tempfile::tempdir().unwrap(), name: name.to_owned() };
         std::fs::create_dir_all(git.path()).unwrap();
         git.git(&["init", "-q", "-b", "main"]);
         git
     }
 
-    pub fn with_files(name: &str, files: &[(&str, &[u8])]) -> Self {
+    pub(crate) fn with_files(name: &str, files: &[(&str, &[u8])]) -> Self {
         let git = Self::new(name);
         for (path, content) in files {
             git.write(path, content);
@@ -28,28 +28,28 @@ impl Git {
         git
     }
 
-    pub fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         self.folder.path().join("owner").join(&self.name)
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         self.path().to_str().unwrap().to_owned()
     }
 
     /// Moves the repository below a folder that outlasts the test, and returns its URL there.
-    pub fn keep_in(self, folder: &Path) -> String {
+    pub(crate) fn keep_in(self, folder: &Path) -> String {
         std::fs::rename(self.folder.path().join("owner"), folder.join("owner")).unwrap();
         folder.join("owner").join(&self.name).to_str().unwrap().to_owned()
     }
 
-    pub fn write(&self, path: &str, content: &[u8]) {
+    pub(crate) fn write(&self, path: &str, content: &[u8]) {
         let path = self.path().join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
     }
 
     /// Commits everything and returns the commit's id.
-    pub fn commit(&self, message: &str) -> String {
+    pub(crate) fn commit(&self, message: &str) -> String {
         self.commit_all(message);
         self.git(&["rev-parse", "HEAD"]).trim().to_owned()
     }
@@ -61,7 +61,7 @@ impl Git {
     }
 
     /// Runs git in the repository, without the user's configuration.
-    pub fn git(&self, arguments: &[&str]) -> String {
+    pub(crate) fn git(&self, arguments: &[&str]) -> String {
         git_in(&self.path(), arguments)
     }
 }

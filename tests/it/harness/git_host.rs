@@ -36,14 +36,14 @@ struct State {
     hold: Option<(String, Receiver<()>)>,
 }
 
-pub struct GitHost {
+pub(crate) struct GitHost {
     address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
 
 impl GitHost {
     /// Serves the repositories in a folder to this account, `user:password` in base64.
-    pub fn start(root: PathBuf, account: &str) -> Self {
+    pub(crate) fn start(root: PathBuf, account: &str) -> Self {
         let state = Arc::new(Mutex::new(State { account: account.to_owned(), ..State::default() }));
         let shared = Arc::clone(&state);
         let address = serve(move |request| answer(&request, &root, &shared)).unwrap();
@@ -51,12 +51,12 @@ impl GitHost {
     }
 
     /// With an empty account, the host needs no sign-in.
-    pub fn change_account(&self, account: &str) {
+    pub(crate) fn change_account(&self, account: &str) {
         self.state.lock().unwrap().account = account.to_owned();
     }
 
     /// Sets or removes the account that the paths with a prefix need instead.
-    pub fn guard(&self, start: &str, account: Option<&str>) {
+    pub(crate) fn guard(&self, start: &str, account: Option<&str>) {
         let guarded = &mut self.state.lock().unwrap().guarded;
         match account {
             Some(account) => drop(guarded.insert(start.to_owned(), account.to_owned())),
@@ -65,39 +65,39 @@ impl GitHost {
     }
 
     /// Redirects the paths with a prefix, after the sign-in.
-    pub fn redirect(&self, from: &str, to: &str) {
+    pub(crate) fn redirect(&self, from: &str, to: &str) {
         self.state.lock().unwrap().moved.push((from.to_owned(), to.to_owned()));
     }
 
-    pub fn end_redirects(&self) {
+    pub(crate) fn end_redirects(&self) {
         self.state.lock().unwrap().moved.clear();
     }
 
     /// Sets whether connections of git are closed without an answer. The API still answers.
-    pub fn cut(&self, is_cut: bool) {
+    pub(crate) fn cut(&self, is_cut: bool) {
         self.state.lock().unwrap().is_cut = is_cut;
     }
 
     /// Holds the next request with this prefix until the result is dropped.
-    pub fn hold(&self, start: &str) -> Sender<()> {
+    pub(crate) fn hold(&self, start: &str) -> Sender<()> {
         let (release, released) = channel();
         self.state.lock().unwrap().hold = Some((start.to_owned(), released));
         release
     }
 
     /// Returns whether the request for [`Self::hold`] has arrived.
-    pub fn is_holding(&self) -> bool {
+    pub(crate) fn is_holding(&self) -> bool {
         self.state.lock().unwrap().hold.is_none()
     }
 
     /// Makes paths with this prefix answer `502 Bad Gateway`, like a proxy without a server.
-    pub fn fail_below(&self, start: &str) {
+    pub(crate) fn fail_below(&self, start: &str) {
         self.state.lock().unwrap().bad_gateway = Some(start.to_owned());
     }
 
     /// Sets or removes the API's answer for a path. Further pages of a list have paths that end in `?page=` and their
     /// number.
-    pub fn set_answer(&self, path: &str, document: Option<Value>) {
+    pub(crate) fn set_answer(&self, path: &str, document: Option<Value>) {
         let documents = &mut self.state.lock().unwrap().documents;
         match document {
             Some(document) => drop(documents.insert(path.to_owned(), document)),
@@ -106,20 +106,20 @@ impl GitHost {
     }
 
     /// Makes a path of the API answer with a status such as 403.
-    pub fn refuse(&self, path: &str, status: u16) {
+    pub(crate) fn refuse(&self, path: &str, status: u16) {
         self.state.lock().unwrap().refused.insert(path.to_owned(), status);
     }
 
     /// Returns the `Authorization` header of each request so far.
-    pub fn seen(&self) -> Vec<String> {
+    pub(crate) fn seen(&self) -> Vec<String> {
         self.state.lock().unwrap().seen.clone()
     }
 
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.address.to_string()
     }
 
-    pub fn url(&self, path: &str) -> String {
+    pub(crate) fn url(&self, path: &str) -> String {
         format!("http://{}/{path}", self.address)
     }
 }
@@ -184,7 +184,7 @@ fn answer_api(path: &str, query: &str, state: &Mutex<State>) -> Response {
 }
 
 /// An OpenSSH server for the user who runs the tests.
-pub struct SshHost {
+pub(crate) struct SshHost {
     child: Child,
     folder: TempDir,
     address: SocketAddr,
@@ -192,7 +192,7 @@ pub struct SshHost {
 
 impl SshHost {
     /// Starts a server that only accepts a newly generated key.
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         // Its package also brings `ssh-keygen`.
         let sshd = services::require(services::SSHD);
         let folder = tempfile::tempdir().unwrap();
@@ -227,19 +227,19 @@ impl SshHost {
         Self { child, folder, address }
     }
 
-    pub fn key(&self) -> PathBuf {
+    pub(crate) fn key(&self) -> PathBuf {
         self.folder.path().join("user")
     }
 
-    pub fn host_key(&self) -> PathBuf {
+    pub(crate) fn host_key(&self) -> PathBuf {
         self.folder.path().join("host.pub")
     }
 
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.address.to_string()
     }
 
-    pub fn url(&self, path: &Path) -> String {
+    pub(crate) fn url(&self, path: &Path) -> String {
         let user = Command::new("id").arg("-un").output().unwrap().stdout;
         let user = String::from_utf8(user).unwrap();
         format!("ssh://{}@{}{}", user.trim(), self.address, path.display())

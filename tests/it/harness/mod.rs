@@ -20,21 +20,21 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-pub use api_host::ApiHost;
-pub use cluster::{Cluster, comparable_answer};
-pub use collector::{Collector, Span};
-pub use extra_node::ExtraNode;
-pub use git::Git;
-pub use git_host::{GitHost, SshHost};
-pub use http::{Reply, Request, connection, escape, request_without_end};
-pub use receivers::{MailServer, Posted, WebhookReceiver, python};
-pub use redis::{Redis, RedisCluster};
-pub use remote::Remote;
-pub use server::{SETTLED, Server, ServerOptions, wait_until_whole};
-pub use servers::{AWS, Database, POSTGRES, S3, TcpProxy, VAULT, free_address, server};
+pub(crate) use api_host::ApiHost;
+pub(crate) use cluster::{Cluster, comparable_answer};
+pub(crate) use collector::{Collector, Span};
+pub(crate) use extra_node::ExtraNode;
+pub(crate) use git::Git;
+pub(crate) use git_host::{GitHost, SshHost};
+pub(crate) use http::{Reply, Request, connection, escape, request_without_end};
+pub(crate) use receivers::{MailServer, Posted, WebhookReceiver, python};
+pub(crate) use redis::{Redis, RedisCluster};
+pub(crate) use remote::Remote;
+pub(crate) use server::{SETTLED, Server, ServerOptions, wait_until_whole};
+pub(crate) use servers::{AWS, Database, POSTGRES, S3, TcpProxy, VAULT, free_address, server};
 
 /// Returns the path of the binary: `AETERNA_BIN`, or the one that `cargo build` puts beside the tests.
-pub fn binary() -> PathBuf {
+pub(crate) fn binary() -> PathBuf {
     let path = std::env::var_os("AETERNA_BIN").map_or_else(
         || {
             let tests = std::env::current_exe().expect("path of the tests");
@@ -52,7 +52,7 @@ pub fn binary() -> PathBuf {
 }
 
 /// Returns a command for the binary that ignores the user's configuration.
-pub fn aeterna(arguments: &[&str]) -> Command {
+pub(crate) fn aeterna(arguments: &[&str]) -> Command {
     let mut command = Command::new(binary());
     isolate(&mut command);
     command.args(arguments).stdin(Stdio::null());
@@ -79,13 +79,13 @@ fn isolate(command: &mut Command) {
 }
 
 #[derive(Debug)]
-pub struct Ran {
+pub(crate) struct Ran {
     pub code: i32,
     pub stdout: String,
     pub stderr: String,
 }
 
-pub fn run(command: &mut Command) -> Ran {
+pub(crate) fn run(command: &mut Command) -> Ran {
     let Output { status, stdout, stderr } = command.output().expect("the binary runs");
     let code = status.code().unwrap_or(-1);
     let arguments = Vec::from_iter(command.get_args().map(OsStr::to_string_lossy));
@@ -99,13 +99,13 @@ pub fn run(command: &mut Command) -> Ran {
 
 /// Returns a folder on the disk of the build, of which more than 1 % is in use. The usual temporary folder may be in
 /// memory, and nearly empty.
-pub fn folder_on_used_disk() -> tempfile::TempDir {
+pub(crate) fn folder_on_used_disk() -> tempfile::TempDir {
     std::fs::create_dir_all(env!("CARGO_TARGET_TMPDIR")).unwrap();
     tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
 }
 
 /// Returns all files below a folder that contain the text.
-pub fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
+pub(crate) fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -125,13 +125,13 @@ pub fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
 
 /// Sleeps between two looks at a condition, for longer as the wait goes on. Each look takes processor time from the
 /// servers that are awaited.
-pub fn back_off(waiting_since: Instant) {
+pub(crate) fn back_off(waiting_since: Instant) {
     let pause = waiting_since.elapsed() / 5;
     std::thread::sleep(pause.clamp(Duration::from_millis(20), Duration::from_millis(250)));
 }
 
 /// Sends a signal such as `-TERM` to a process of the tests. After `-STOP`, waits until the process has stopped.
-pub fn send_signal(pid: impl Into<u64>, signal: &str) {
+pub(crate) fn send_signal(pid: impl Into<u64>, signal: &str) {
     let pid = pid.into();
     // Minimal systems only have the shell's built-in `kill`.
     let sent = Command::new("sh").args(["-c", &format!("kill {signal} {pid}")]).status().unwrap();

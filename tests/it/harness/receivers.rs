@@ -14,14 +14,14 @@ use tempfile::TempDir;
 
 use super::SETTLED;
 
-pub struct WebhookReceiver {
+pub(crate) struct WebhookReceiver {
     pub address: SocketAddr,
     requests: Receiver<Posted>,
 }
 
 /// A request, whose connection stays open until it is answered or dropped.
 #[derive(Debug)]
-pub struct Posted {
+pub(crate) struct Posted {
     pub target: String,
     /// The names are in lower case.
     pub headers: HashMap<String, String>,
@@ -30,7 +30,7 @@ pub struct Posted {
 }
 
 impl WebhookReceiver {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let (sender, requests) = channel();
@@ -41,17 +41,17 @@ impl WebhookReceiver {
         Self { address, requests }
     }
 
-    pub fn url(&self, path: &str) -> String {
+    pub(crate) fn url(&self, path: &str) -> String {
         format!("http://{}/{path}", self.address)
     }
 
     #[track_caller]
-    pub fn receive(&self) -> Posted {
+    pub(crate) fn receive(&self) -> Posted {
         self.requests.recv_timeout(SETTLED).expect("a request")
     }
 
     /// Returns the number of requests that have arrived since the last call or `receive`.
-    pub fn unread(&self) -> usize {
+    pub(crate) fn unread(&self) -> usize {
         self.requests.try_iter().count()
     }
 }
@@ -63,16 +63,16 @@ impl Posted {
         Some(Self { target, headers, body, stream })
     }
 
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap()
     }
 
     /// Responds with a status. Header lines may follow the status in the same string.
-    pub fn answer(self, status: &str) -> Self {
+    pub(crate) fn answer(self, status: &str) -> Self {
         self.answer_with(status, "")
     }
 
-    pub fn answer_with(mut self, status: &str, body: &str) -> Self {
+    pub(crate) fn answer_with(mut self, status: &str, body: &str) -> Self {
         let length = body.len();
         let all = format!(
             "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
@@ -82,7 +82,7 @@ impl Posted {
     }
 }
 
-pub fn python() -> Command {
+pub(crate) fn python() -> Command {
     let [program, packages] = [services::PYTHON, services::SMTP_PACKAGES].map(services::require);
     let mut command = Command::new(program);
     command.env("PYTHONPATH", packages);
@@ -90,7 +90,7 @@ pub fn python() -> Command {
 }
 
 /// `tests/servers/smtp.py`, with a self-signed certificate.
-pub struct MailServer {
+pub(crate) struct MailServer {
     child: Child,
     ports: Value,
     lines: Receiver<String>,
@@ -98,9 +98,9 @@ pub struct MailServer {
 }
 
 impl MailServer {
-    pub const PASSWORD: &str = "password-of-the-mail-server";
+    pub(crate) const PASSWORD: &str = "password-of-the-mail-server";
 
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let [certificate, key, password] =
             ["certificate.pem", "key.pem", "password"].map(|name| folder.path().join(name));
@@ -126,7 +126,7 @@ impl MailServer {
     }
 
     /// Returns the settings for sending to `example.com`, with this value of `smtp.security`.
-    pub fn settings(&self, security: &str) -> Vec<String> {
+    pub(crate) fn settings(&self, security: &str) -> Vec<String> {
         let folder = self.folder.path().display();
         let mut settings = vec![
             "smtp.host=127.0.0.1".to_owned(),
@@ -142,7 +142,7 @@ impl MailServer {
     }
 
     #[track_caller]
-    pub fn receive(&self) -> Value {
+    pub(crate) fn receive(&self) -> Value {
         serde_json::from_str(&self.lines.recv_timeout(SETTLED).expect("an e-mail")).unwrap()
     }
 }

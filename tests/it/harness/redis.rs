@@ -16,7 +16,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 const NODE_TIMEOUT: &str = "1000";
 
 /// A Redis server without persistence.
-pub struct Redis {
+pub(crate) struct Redis {
     child: Child,
     port: u16,
     arguments: Vec<String>,
@@ -24,7 +24,7 @@ pub struct Redis {
 }
 
 impl Redis {
-    pub fn start(arguments: &[&str]) -> Self {
+    pub(crate) fn start(arguments: &[&str]) -> Self {
         let port = free_address().port();
         let folder = tempfile::tempdir().unwrap();
         let arguments: Vec<String> = arguments.iter().map(|text| (*text).to_owned()).collect();
@@ -34,16 +34,16 @@ impl Redis {
         redis
     }
 
-    pub fn address(&self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], self.port))
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("redis://{}", self.address())
     }
 
     /// Runs a command of `redis-cli`, and returns its output including errors.
-    pub fn run(&self, arguments: &[&str]) -> String {
+    pub(crate) fn run(&self, arguments: &[&str]) -> String {
         let port = self.port.to_string();
         let client = Path::new(&services::require(services::REDIS)).with_file_name("redis-cli");
         let output = Command::new(client).args(["-p", &port]).args(arguments).output();
@@ -52,13 +52,13 @@ impl Redis {
         String::from_utf8_lossy(&text).trim().to_owned()
     }
 
-    pub fn keys(&self) -> Vec<String> {
+    pub(crate) fn keys(&self) -> Vec<String> {
         self.run(&["KEYS", "*"]).lines().map(str::to_owned).collect()
     }
 
     /// Waits until a command's output contains a text.
     #[track_caller]
-    pub fn wait_until(&self, text: &str, arguments: &[&str]) {
+    pub(crate) fn wait_until(&self, text: &str, arguments: &[&str]) {
         let deadline = Instant::now() + START;
         loop {
             let output = self.run(arguments);
@@ -70,17 +70,17 @@ impl Redis {
         }
     }
 
-    pub fn signal(&self, signal: &str) {
+    pub(crate) fn signal(&self, signal: &str) {
         send_signal(self.child.id(), signal);
     }
 
-    pub fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
     /// Restarts the server, empty, at the same address.
-    pub fn start_again(&mut self) {
+    pub(crate) fn start_again(&mut self) {
         self.child = command(self.port, &self.arguments, &self.folder).spawn().unwrap();
         self.wait_until("PONG", &["PING"]);
     }
@@ -105,12 +105,12 @@ const MASTERS: usize = 3;
 
 /// A Redis Cluster of three masters with one replica each. No replica replaces its master before
 /// [`RedisCluster::fail_over`].
-pub struct RedisCluster {
+pub(crate) struct RedisCluster {
     pub nodes: Vec<Redis>,
 }
 
 impl RedisCluster {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let node = |_| {
             let bus = free_address().port().to_string();
             let cluster = ["--cluster-enabled", "yes", "--cluster-port", &bus];
@@ -137,19 +137,19 @@ impl RedisCluster {
         Self { nodes }
     }
 
-    pub fn urls(&self) -> String {
+    pub(crate) fn urls(&self) -> String {
         self.nodes.iter().map(Redis::url).collect::<Vec<_>>().join(",")
     }
 
     /// Kills a master that holds values.
-    pub fn kill_master(&mut self) {
+    pub(crate) fn kill_master(&mut self) {
         let holds = |node: &&mut Redis| node.is_master() && !node.keys().is_empty();
         self.nodes.iter_mut().find(holds).expect("a master with values").kill();
     }
 
     /// Lets a replica replace a killed master, and waits until it has.
     #[track_caller]
-    pub fn fail_over(&self) {
+    pub(crate) fn fail_over(&self) {
         for node in &self.nodes {
             node.run(&["CONFIG", "SET", "cluster-replica-no-failover", "no"]);
         }

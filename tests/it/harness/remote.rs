@@ -5,20 +5,20 @@ use std::net::Ipv4Addr;
 use aeterna_testkit::server::{Response, Server};
 
 /// A server that sends the same answer to every request until it is dropped.
-pub struct Remote(Server);
+pub(crate) struct Remote(Server);
 
 impl Remote {
     /// Starts a host with ordinary web pages.
-    pub fn with_pages() -> Self {
+    pub(crate) fn with_pages() -> Self {
         Self::start(200, "Content-Type: text/html", "<html>no git here</html>")
     }
 
     /// Starts a host that requires authentication.
-    pub fn private() -> Self {
+    pub(crate) fn private() -> Self {
         Self::start(401, "WWW-Authenticate: Basic realm=\"git\"", "who are you?")
     }
 
-    pub fn without_it() -> Self {
+    pub(crate) fn without_it() -> Self {
         Self::start(404, "", "no such repository")
     }
 
@@ -27,7 +27,7 @@ impl Remote {
         Self(Server::start(Ipv4Addr::LOCALHOST.into(), move |_| Some(answer.clone())).unwrap())
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("http://{}/owner/name.git", self.0.address)
     }
 }

@@ -19,26 +19,26 @@ use super::{Git, Ran, Reply, Request, aeterna, back_off, catalog, evidence, run,
 const START: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(60);
 /// Timeout for the jobs of small repositories, which allows for a busy machine.
-pub const SETTLED: Duration = Duration::from_secs(120);
+pub(crate) const SETTLED: Duration = Duration::from_secs(120);
 /// On a busy machine, a large search of a debug build may exceed the default, and its answer would be incomplete.
 const SEARCH_TIMEOUT: (&str, &str) = ("AETERNA_SEARCH_TIMEOUT_SECONDS", "60");
 
 #[derive(Clone, Debug, Default)]
-pub struct ServerOptions {
+pub(crate) struct ServerOptions {
     pub arguments: Vec<String>,
     pub environment: Vec<(String, String)>,
     pub folder: Option<PathBuf>,
 }
 
 impl ServerOptions {
-    pub fn set(settings: &[&str]) -> Self {
+    pub(crate) fn set(settings: &[&str]) -> Self {
         let arguments =
             settings.iter().flat_map(|setting| ["--set".to_owned(), (*setting).to_owned()]);
         Self { arguments: arguments.collect(), ..Self::default() }
     }
 }
 
-pub struct Server {
+pub(crate) struct Server {
     /// `None` if the server belongs to the test runner.
     child: Option<Child>,
     pub address: SocketAddr,
@@ -48,11 +48,11 @@ pub struct Server {
 
 impl Server {
     /// Starts a server on a free port with an empty catalog, which is migrated already.
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::start_with(&ServerOptions::default())
     }
 
-    pub fn start_with(options: &ServerOptions) -> Self {
+    pub(crate) fn start_with(options: &ServerOptions) -> Self {
         let data = tempfile::tempdir().unwrap();
         catalog::create_in(data.path(), &options.arguments);
         let mut server = Self::start_in(data.path(), options);
@@ -62,7 +62,7 @@ impl Server {
 
     /// Returns the server that all tests with this `name` share, which has only that repository. The tests must change
     /// nothing on it, and must not count its requests.
-    pub fn shared(name: &str, repository: impl FnOnce() -> Git) -> Self {
+    pub(crate) fn shared(name: &str, repository: impl FnOnce() -> Git) -> Self {
         let response = services::require(&format!("{SHARED_SERVER} {name}"));
         let (address, folder) = response.split_once(' ').unwrap();
         let (address, folder) = (address.parse().unwrap(), Path::new(folder));
@@ -81,7 +81,7 @@ impl Server {
         self.child.as_mut().expect("a server of its own")
     }
 
-    pub fn start_in(data: &Path, options: &ServerOptions) -> Self {
+    pub(crate) fn start_in(data: &Path, options: &ServerOptions) -> Self {
         let mut child = Self::command_in(data, options).stdout(Stdio::piped()).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
         let (sender, lines) = channel();
@@ -118,44 +118,44 @@ impl Server {
     }
 
     /// Starts a server and kills it after a delay, most likely before it listens.
-    pub fn kill_early(data: &Path, options: &ServerOptions, after: Duration) {
+    pub(crate) fn kill_early(data: &Path, options: &ServerOptions, after: Duration) {
         let mut child = Self::command_in(data, options).stdout(Stdio::null()).spawn().unwrap();
         std::thread::sleep(after);
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
-    pub fn next_line(&self, within: Duration) -> Option<String> {
+    pub(crate) fn next_line(&self, within: Duration) -> Option<String> {
         self.lines.lock().unwrap().recv_timeout(within).ok()
     }
 
-    pub fn data(&self) -> &Path {
+    pub(crate) fn data(&self) -> &Path {
         self.data.as_ref().expect("a folder of its own").path()
     }
 
-    pub fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(log_of(self.data())).unwrap()
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    pub fn get(&self, target: &str) -> Reply {
+    pub(crate) fn get(&self, target: &str) -> Reply {
         Request::new("GET", target).send(self.address)
     }
 
-    pub fn post(&self, target: &str, body: &Value) -> Reply {
+    pub(crate) fn post(&self, target: &str, body: &Value) -> Reply {
         Request::new("POST", target).json(body).send(self.address)
     }
 
     /// Searches with GET; `parameters` follow the query.
-    pub fn search(&self, query: &str, parameters: &str) -> Reply {
+    pub(crate) fn search(&self, query: &str, parameters: &str) -> Reply {
         self.get(&format!("/api/v1/search?q={}{parameters}", escape(query)))
     }
 
     /// Returns the paths that a search finds, sorted.
-    pub fn paths(&self, query: &str) -> Vec<String> {
+    pub(crate) fn paths(&self, query: &str) -> Vec<String> {
         let reply = self.search(query, "&pageSize=1000");
         assert_eq!(reply.status, 200, "{query}: {}", reply.text());
         let answer = reply.json();
@@ -174,19 +174,19 @@ impl Server {
         paths
     }
 
-    pub fn command(&self, arguments: &[&str]) -> Command {
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = aeterna(arguments);
         command.env("AETERNA_SERVER", self.url());
         command
     }
 
-    pub fn cli(&self, arguments: &[&str]) -> Ran {
+    pub(crate) fn cli(&self, arguments: &[&str]) -> Ran {
         run(&mut self.command(arguments))
     }
 
     /// Adds a repository and waits until it can be searched.
     #[track_caller]
-    pub fn add(&self, url: &str) -> Value {
+    pub(crate) fn add(&self, url: &str) -> Value {
         let ran = self.cli(&["repo", "add", url, "--wait", "--json"]);
         assert_eq!(ran.code, 0, "{ran:?}");
         serde_json::from_str(&ran.stdout).unwrap()
@@ -194,7 +194,7 @@ impl Server {
 
     /// Adds a repository and waits until its symbols and last changes can be searched, too.
     #[track_caller]
-    pub fn add_whole(&self, url: &str) -> Value {
+    pub(crate) fn add_whole(&self, url: &str) -> Value {
         let repository = self.add(url);
         wait_until_whole(repository["id"].as_str().unwrap(), |target| self.get(target));
         repository
@@ -202,7 +202,7 @@ impl Server {
 
     /// Waits until no repository has pending jobs, and returns all repositories.
     #[track_caller]
-    pub fn settled(&self) -> Vec<Value> {
+    pub(crate) fn settled(&self) -> Vec<Value> {
         let begun = Instant::now();
         loop {
             let list = self.get("/api/v1/repos?limit=1000").json();
@@ -223,35 +223,35 @@ impl Server {
 
     /// Adds a repository that cannot be indexed, and returns it with its error.
     #[track_caller]
-    pub fn add_failing(&self, url: &str) -> Value {
+    pub(crate) fn add_failing(&self, url: &str) -> Value {
         let ran = self.cli(&["repo", "add", url, "--wait", "--json"]);
         assert_eq!(ran.code, 2, "{ran:?}");
         serde_json::from_str(&ran.stdout).unwrap()
     }
 
     /// Adds a repository without waiting until it is indexed.
-    pub fn try_add(&self, url: &str, name: &str) -> std::io::Result<Reply> {
+    pub(crate) fn try_add(&self, url: &str, name: &str) -> std::io::Result<Reply> {
         let body = json!({"url": url, "name": name});
         Request::new("POST", "/api/v1/repos").json(&body).try_send(self.address)
     }
 
-    pub fn kill(mut self) {
+    pub(crate) fn kill(mut self) {
         self.child().kill().unwrap();
         self.child().wait().unwrap();
     }
 
-    pub fn signal(&self, signal: &str) {
+    pub(crate) fn signal(&self, signal: &str) {
         send_signal(self.child.as_ref().expect("a server of its own").id(), signal);
     }
 
     /// Stops the server with SIGTERM and returns its exit code.
-    pub fn stop(&mut self) -> i32 {
+    pub(crate) fn stop(&mut self) -> i32 {
         self.signal("-TERM");
         self.wait()
     }
 
     /// Returns the exit code.
-    pub fn wait(&mut self) -> i32 {
+    pub(crate) fn wait(&mut self) -> i32 {
         let deadline = Instant::now() + STOP;
         loop {
             if let Some(status) = self.child().try_wait().unwrap() {
@@ -280,7 +280,7 @@ impl Drop for Server {
 
 /// Waits until a repository's symbols and last changes can be searched. They are indexed after the text.
 #[track_caller]
-pub fn wait_until_whole(id: &str, get: impl Fn(&str) -> Reply) {
+pub(crate) fn wait_until_whole(id: &str, get: impl Fn(&str) -> Reply) {
     let begun = Instant::now();
     loop {
         let repository = get(&format!("/api/v1/repos/{id}")).json();

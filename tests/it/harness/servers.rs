@@ -6,17 +6,17 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::UNIX_EPOCH;
 
-pub use aeterna_testkit::services::{AWS, POSTGRES, S3, VAULT};
+pub(crate) use aeterna_testkit::services::{AWS, POSTGRES, S3, VAULT};
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
 use tokio::runtime::Runtime;
 
 /// Returns a local address at which nothing listens.
-pub fn free_address() -> SocketAddr {
+pub(crate) fn free_address() -> SocketAddr {
     aeterna_testkit::free_address().unwrap()
 }
 
 /// Returns user, password, address and path from the URL of a server. The first call waits for its start.
-pub fn server(variable: &str) -> [String; 4] {
+pub(crate) fn server(variable: &str) -> [String; 4] {
     let url = aeterna_testkit::services::require(variable);
     let parts = url.split_once("://").and_then(|(_, rest)| {
         let (account, rest) = rest.split_once('@')?;
@@ -28,7 +28,7 @@ pub fn server(variable: &str) -> [String; 4] {
 }
 
 /// A TCP proxy to a server that can close or stall connections.
-pub struct TcpProxy {
+pub(crate) struct TcpProxy {
     pub address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
@@ -42,7 +42,7 @@ struct State {
 }
 
 impl TcpProxy {
-    pub fn to(server: SocketAddr) -> Self {
+    pub(crate) fn to(server: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let state = Arc::new(Mutex::new(State::default()));
@@ -66,7 +66,7 @@ impl TcpProxy {
     }
 
     /// Closes all connections and refuses new ones.
-    pub fn cut(&self) {
+    pub(crate) fn cut(&self) {
         let state = &mut *self.state.lock().unwrap();
         state.is_cut = true;
         for stream in state.open.drain(..) {
@@ -75,12 +75,12 @@ impl TcpProxy {
     }
 
     /// Stalls all open connections without closing them.
-    pub fn stall(&self) {
+    pub(crate) fn stall(&self) {
         self.state.lock().unwrap().silent.store(true, Ordering::SeqCst);
     }
 
     /// Forwards new connections again after `cut` or `stall`.
-    pub fn reconnect(&self) {
+    pub(crate) fn reconnect(&self) {
         let state = &mut *self.state.lock().unwrap();
         state.is_cut = false;
         state.silent = Arc::default();
@@ -101,17 +101,17 @@ fn pass_on(mut from: TcpStream, mut to: TcpStream, silent: &AtomicBool) {
 }
 
 /// A new database on the test runner's PostgreSQL server. It is never dropped, as that server is temporary.
-pub struct Database {
+pub(crate) struct Database {
     runtime: Runtime,
     name: String,
     url: String,
 }
 
 /// The name of a copy of a [`Database`].
-pub struct Snapshot(String);
+pub(crate) struct Snapshot(String);
 
 /// A database connection of the test itself.
-pub struct Session<'a> {
+pub(crate) struct Session<'a> {
     runtime: &'a Runtime,
     connection: PgConnection,
 }
@@ -125,7 +125,7 @@ fn new_database_name() -> String {
 }
 
 impl Database {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let runtime = Runtime::new().unwrap();
         let [user, password, server, name] = server(POSTGRES);
         let url = |name: &str| format!("postgres://{user}:{password}@{server}/{name}");
@@ -136,25 +136,25 @@ impl Database {
         Self { url: url(&new), name: new, runtime }
     }
 
-    pub fn url(&self) -> &str {
+    pub(crate) fn url(&self) -> &str {
         &self.url
     }
 
     /// Returns the database's URL through a proxy.
-    pub fn behind(&self, proxy: &TcpProxy) -> String {
+    pub(crate) fn behind(&self, proxy: &TcpProxy) -> String {
         let [.., server, _] = server(POSTGRES);
         self.url.replace(&format!("@{server}/"), &format!("@{}/", proxy.address))
     }
 
     /// Does what `sqlx migrate run` does.
-    pub fn migrate(&self) {
+    pub(crate) fn migrate(&self) {
         let files = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../migrations/postgres");
         let migrator = self.runtime.block_on(sqlx::migrate::Migrator::new(files)).unwrap();
         self.runtime.block_on(migrator.run(&mut self.session().connection)).unwrap();
     }
 
     /// Copies the database, which ends all its sessions.
-    pub fn snapshot(&self) -> Snapshot {
+    pub(crate) fn snapshot(&self) -> Snapshot {
         let (name, copy, mut outside) = (&self.name, new_database_name(), self.close());
         outside.execute(format!("CREATE DATABASE {copy} TEMPLATE {name}"));
         outside.execute(format!("ALTER DATABASE {name} ALLOW_CONNECTIONS true"));
@@ -162,7 +162,7 @@ impl Database {
     }
 
     /// Ends all sessions and loses the commits since the snapshot, like a failover to a replica that was behind.
-    pub fn go_back(&self, to: Snapshot) {
+    pub(crate) fn go_back(&self, to: Snapshot) {
         let (name, copy, lost) = (&self.name, to.0, new_database_name());
         self.close().execute(format!(
             "ALTER DATABASE {name} RENAME TO {lost}; ALTER DATABASE {copy} RENAME TO {name}"
@@ -185,7 +185,7 @@ impl Database {
         outside
     }
 
-    pub fn session(&self) -> Session<'_> {
+    pub(crate) fn session(&self) -> Session<'_> {
         self.connect(&self.url)
     }
 
@@ -197,18 +197,18 @@ impl Database {
 
 impl Session<'_> {
     /// Runs statements that return nothing.
-    pub fn execute(&mut self, statements: String) {
+    pub(crate) fn execute(&mut self, statements: String) {
         let run = self.connection.execute(sqlx::raw_sql(AssertSqlSafe(statements)));
         self.runtime.block_on(run).unwrap();
     }
 
     /// Runs a statement whose rows are a text and an integer.
-    pub fn pairs(&mut self, statement: &'static str) -> Vec<(String, i64)> {
+    pub(crate) fn pairs(&mut self, statement: &'static str) -> Vec<(String, i64)> {
         self.runtime.block_on(sqlx::query_as(statement).fetch_all(&mut self.connection)).unwrap()
     }
 
     /// Runs a statement and returns the integers in its first column.
-    pub fn run(&mut self, statement: &'static str) -> Vec<i64> {
+    pub(crate) fn run(&mut self, statement: &'static str) -> Vec<i64> {
         let rows = sqlx::query_as(statement).fetch_all(&mut self.connection);
         let rows: Vec<(i64,)> = self.runtime.block_on(rows).unwrap();
         rows.into_iter().map(|(number,)| number).collect()

@@ -2,7 +2,7 @@
 
 /// Requests for each route. `{forge}` stands for the URL of a connected forge, `{repository}` for the name and for the
 /// URL of the hidden repository, and `{query}` for each query.
-pub const ASKED: &[(&str, &str, &str, &str)] = &[
+pub(super) const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/search", "?q={query}{parameters}", ""),
     ("POST", "/api/v1/search", "", r#"{"q": "{query}", "explain": true}"#),
     ("GET", "/api/v1/search/stream", "?q={query}{parameters}", ""),
@@ -71,7 +71,7 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
 ];
 
 /// Routes that are not compared, with the reason.
-pub const OTHERS: &[(&str, &[&str])] = &[
+pub(super) const OTHERS: &[(&str, &[&str])] = &[
     (
         "adding tells that a name or URL is taken, which has tests of its own",
         &["POST /api/v1/repos", "POST /api/v1/requests"],

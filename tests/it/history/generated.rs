@@ -9,7 +9,8 @@ use aeterna_testkit::Random;
 
 use crate::harness::Git;
 
-pub const WORDS: [&str; 8] = ["alpha", "beta", "Gamma", "delta", "épsilon", "zeta", "eta", "theta"];
+pub(super) const WORDS: [&str; 8] =
+    ["alpha", "beta", "Gamma", "delta", "épsilon", "zeta", "eta", "theta"];
 const PEOPLE: [&str; 3] = ["Ann <ann@example.org>", "Ben <ben@example.org>", "Cy <cy@example.net>"];
 /// 2020-01-01.
 const START: u64 = 1_577_836_800;
@@ -25,7 +26,7 @@ struct Generator {
 
 /// Returns a repository with the branches `main` and `side`. Commit times of two such repositories interleave, a second
 /// apart.
-pub fn repository(name: &str, seed: u64, commits: u64) -> Git {
+pub(super) fn repository(name: &str, seed: u64, commits: u64) -> Git {
     let mut generator =
         Generator { random: Random::new(seed), script: String::new(), commits: 0, names: 0 };
     let (mut main, mut side) = (Files::new(), Files::new());

@@ -30,7 +30,7 @@ const AS_JSON: &str = r#"{{- $all := list }}
 {{- range splitList "\n---\n" (.Files.Get "objects") }}{{ $all = append $all (fromYaml .) }}{{ end }}
 {{ dict "objects" $all | toJson }}"#;
 
-pub struct Pod {
+pub(crate) struct Pod {
     child: Child,
     folder: PathBuf,
     environment: BTreeMap<String, String>,
@@ -46,11 +46,11 @@ fn output(command: &mut Command) -> String {
     ran.stdout
 }
 
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is no string"))
 }
 
-pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -60,7 +60,7 @@ fn write(file: &Path, content: impl AsRef<[u8]>) {
 }
 
 /// Makes the image of the program under test, unpacks it into `root`, and returns its configuration.
-pub fn unpack_image(folder: &Path) -> Value {
+pub(crate) fn unpack_image(folder: &Path) -> Value {
     let (archive, layout) = (folder.join("image.tar"), folder.join("layout"));
     let mut maker = Command::new(services::require(services::IMAGE_MAKER));
     output(maker.arg("image").arg("--program").arg(binary()).arg("--out").arg(&archive));
@@ -80,7 +80,7 @@ pub fn unpack_image(folder: &Path) -> Value {
 }
 
 /// Returns the objects of the chart with these values.
-pub fn render(folder: &Path, values: &Value) -> Vec<Value> {
+pub(crate) fn render(folder: &Path, values: &Value) -> Vec<Value> {
     let helm = services::require(services::HELM);
     let template = |chart: &Path| {
         let mut command = Command::new(&helm);
@@ -99,7 +99,11 @@ pub fn render(folder: &Path, values: &Value) -> Vec<Value> {
 }
 
 /// Returns the entries of a Secret or ConfigMap. A reference to it has the keys `name` or `secretName`, and `optional`.
-pub fn entries(objects: &[Value], kind: &str, reference: &Value) -> BTreeMap<String, String> {
+pub(crate) fn entries(
+    objects: &[Value],
+    kind: &str,
+    reference: &Value,
+) -> BTreeMap<String, String> {
     let name = reference.get("secretName").unwrap_or(&reference["name"]);
     let found = objects.iter().find(|one| one["kind"] == kind && one["metadata"]["name"] == *name);
     let Some(object) = found else {
@@ -120,7 +124,7 @@ pub fn entries(objects: &[Value], kind: &str, reference: &Value) -> BTreeMap<Str
 }
 
 /// Returns the value of a container's variable.
-pub fn variable(objects: &[Value], variable: &Value) -> String {
+pub(crate) fn variable(objects: &[Value], variable: &Value) -> String {
     let Some(source) = variable.get("valueFrom") else { return text(&variable["value"]).into() };
     if let Some(reference) = source.get("secretKeyRef") {
         return entries(objects, "Secret", reference)[text(&reference["key"])].clone();
@@ -164,7 +168,7 @@ fn make_volume(objects: &[Value], volume: &Value, folder: &Path, group: u32) {
 
 impl Pod {
     /// Starts the pod of the StatefulSet among `objects`, in the image that was unpacked into `folder`.
-    pub fn start(folder: &Path, image: &Value, objects: &[Value]) -> Self {
+    pub(crate) fn start(folder: &Path, image: &Value, objects: &[Value]) -> Self {
         let set = &objects.iter().find(|one| one["kind"] == "StatefulSet").unwrap()["spec"];
         let pod = &set["template"]["spec"];
         let (container, security) = (pod["containers"][0].clone(), &pod["securityContext"]);
@@ -217,17 +221,17 @@ impl Pod {
     }
 
     /// Returns the id of the pod's process 1 outside the pod.
-    pub fn pid(&self) -> u32 {
+    pub(crate) fn pid(&self) -> u32 {
         fs::read_to_string(self.folder.join("mounts.pid")).unwrap().trim().parse().unwrap()
     }
 
     /// Returns the place at which the test reads a path of the pod.
-    pub fn path(&self, path: &str) -> PathBuf {
+    pub(crate) fn path(&self, path: &str) -> PathBuf {
         format!("/proc/{}/root{path}", self.pid()).into()
     }
 
     /// Returns a command that runs in the pod, like `kubectl exec`.
-    pub fn command(&self, arguments: &[&str]) -> Command {
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new("nsenter");
         command
             .arg(format!("--target={}", self.pid()))
@@ -239,14 +243,14 @@ impl Pod {
 
     /// Runs a command in the pod, and returns its output.
     #[track_caller]
-    pub fn exec(&self, arguments: &[&str]) -> String {
+    pub(crate) fn exec(&self, arguments: &[&str]) -> String {
         let ran = run(&mut self.command(arguments));
         assert_eq!(ran.code, 0, "{arguments:?}: {ran:?}");
         ran.stdout
     }
 
     /// Returns the exit code, if the pod has ended.
-    pub fn exit_code(&mut self) -> Option<i32> {
+    pub(crate) fn exit_code(&mut self) -> Option<i32> {
         self.child.try_wait().unwrap().map(|status| status.code().unwrap_or(-1))
     }
 }

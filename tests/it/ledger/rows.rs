@@ -3,12 +3,12 @@
 macro_rules! listed {
     ($name:ident: $($value:ident),*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum $name {
+        pub(crate) enum $name {
             $($value),*
         }
 
         impl $name {
-            pub const ALL: &[Self] = &[$(Self::$value),*];
+            pub(crate) const ALL: &[Self] = &[$(Self::$value),*];
         }
     };
 }

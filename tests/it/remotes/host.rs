@@ -7,58 +7,58 @@ use std::process::{Command, Stdio};
 
 use aeterna_testkit::server::{Response, serve};
 
-pub struct Call {
+pub(super) struct Call {
     pub path: String,
     /// The names are in lower case.
     pub headers: HashMap<String, String>,
     body: Vec<u8>,
 }
 
-pub struct Answer {
+pub(super) struct Answer {
     pub status: u16,
     pub headers: Vec<(&'static str, String)>,
     pub body: Vec<u8>,
 }
 
 impl Answer {
-    pub fn new(status: u16, body: &str) -> Self {
+    pub(super) fn new(status: u16, body: &str) -> Self {
         Self { status, headers: Vec::new(), body: body.into() }
     }
 
-    pub fn with(mut self, name: &'static str, value: &str) -> Self {
+    pub(super) fn with(mut self, name: &'static str, value: &str) -> Self {
         self.headers.retain(|(known, _)| *known != name);
         self.headers.push((name, value.to_owned()));
         self
     }
 
-    pub fn unauthorized() -> Self {
+    pub(super) fn unauthorized() -> Self {
         Self::new(401, "").with("WWW-Authenticate", "Basic realm=\"git\"")
     }
 
     /// Redirects a request for refs to another repository.
-    pub fn moved(to: &str) -> Self {
+    pub(super) fn moved(to: &str) -> Self {
         Self::new(302, "").with("Location", &format!("{to}/info/refs?service=git-upload-pack"))
     }
 }
 
 impl Call {
-    pub fn header(&self, name: &str) -> &str {
+    pub(super) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
 
-    pub fn is_for_refs(&self) -> bool {
+    pub(super) fn is_for_refs(&self) -> bool {
         self.path.ends_with("/info/refs")
     }
 
-    pub fn is_of_git(&self) -> bool {
+    pub(super) fn is_of_git(&self) -> bool {
         self.is_for_refs() || self.path.ends_with("/git-upload-pack")
     }
 
-    pub fn git(&self, repository: &Path) -> Answer {
+    pub(super) fn git(&self, repository: &Path) -> Answer {
         self.git_in(self.header("git-protocol"), repository)
     }
 
-    pub fn git_in(&self, protocol: &str, repository: &Path) -> Answer {
+    pub(super) fn git_in(&self, protocol: &str, repository: &Path) -> Answer {
         let mut command = Command::new("git");
         command.args(["upload-pack", "--stateless-rpc"]).env("GIT_PROTOCOL", protocol);
         command.args(self.is_for_refs().then_some("--advertise-refs")).arg(repository);
@@ -75,7 +75,7 @@ impl Call {
 }
 
 /// Starts a server that, like some proxies, refuses requests without a length. Returns its URL.
-pub fn start(answer: impl Fn(&Call) -> Answer + Send + Sync + 'static) -> String {
+pub(super) fn start(answer: impl Fn(&Call) -> Answer + Send + Sync + 'static) -> String {
     let address = serve(move |request| {
         if !request.header("transfer-encoding").is_empty() {
             return Some(Response::new(411, ""));

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::access::Guarded;
 use crate::harness::ApiHost;
 
-pub struct Provider {
+pub(crate) struct Provider {
     host: ApiHost,
     key: EcdsaKeyPair,
     refresh_token: Mutex<Option<String>>,
@@ -20,7 +20,7 @@ pub struct Provider {
 
 impl Provider {
     /// Starts a provider, and a server at which its people sign in.
-    pub fn with_server(settings: &[&str]) -> (Self, Guarded) {
+    pub(crate) fn with_server(settings: &[&str]) -> (Self, Guarded) {
         let host = ApiHost::start();
         let key = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
         let metadata = json!({
@@ -54,12 +54,12 @@ impl Provider {
     }
 
     /// Returns an ID token that was issued `age` seconds ago.
-    pub fn token(&self, name: &str, groups: &[&str], age: u64) -> String {
+    pub(crate) fn token(&self, name: &str, groups: &[&str], age: u64) -> String {
         self.sign(&self.claims(name, groups, age))
     }
 
     /// Returns a token with these claims, which has no groups unless they are given.
-    pub fn token_with(&self, name: &str, more: &Value) -> String {
+    pub(crate) fn token_with(&self, name: &str, more: &Value) -> String {
         let mut claims = self.claims(name, &[], 0);
         let all = claims.as_object_mut().unwrap();
         all.remove("groups");
@@ -68,33 +68,45 @@ impl Provider {
     }
 
     /// Makes the token endpoint answer with this ID token.
-    pub fn renew_with(&self, id_token: &str) {
+    pub(crate) fn renew_with(&self, id_token: &str) {
         let refresh_token = self.refresh_token.lock().unwrap().clone();
         let answer = json!({"id_token": id_token, "refresh_token": refresh_token});
         self.host.set_answer("/token", 200, "", answer);
     }
 
     /// Adds this refresh token to the answers that are set from now on.
-    pub fn give_refresh_token(&self, token: &str) {
+    pub(crate) fn give_refresh_token(&self, token: &str) {
         *self.refresh_token.lock().unwrap() = Some(token.to_owned());
     }
 
     /// Makes the token endpoint answer with an OAuth 2.0 error.
-    pub fn refuse(&self, status: u16, error: &str) {
+    pub(crate) fn refuse(&self, status: u16, error: &str) {
         self.host.set_answer("/token", status, "", json!({"error": error}));
     }
 
-    pub fn last_token_request(&self) -> String {
+    pub(crate) fn last_token_request(&self) -> String {
         self.host.last_body("/token")
     }
 
     /// Signs in as a browser does, and returns the session's cookie.
-    pub fn session(&self, guarded: &Guarded, name: &str, groups: &[&str], age: u64) -> String {
+    pub(crate) fn session(
+        &self,
+        guarded: &Guarded,
+        name: &str,
+        groups: &[&str],
+        age: u64,
+    ) -> String {
         self.session_for(guarded, self.claims(name, groups, age))
     }
 
     /// Like [`Self::session`], with one more claim.
-    pub fn session_with(&self, guarded: &Guarded, name: &str, claim: &str, value: Value) -> String {
+    pub(crate) fn session_with(
+        &self,
+        guarded: &Guarded,
+        name: &str,
+        claim: &str,
+        value: Value,
+    ) -> String {
         let mut claims = self.claims(name, &[], 0);
         claims[claim] = value;
         self.session_for(guarded, claims)

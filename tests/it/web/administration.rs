@@ -11,12 +11,12 @@ use crate::harness::{Reply, escape};
 
 const ALLOW_ALL: &str = "permit (principal, action, resource);";
 
-pub fn edit(guarded: &Guarded, cookie: &str, text: &str, fields: &str) -> Reply {
+pub(super) fn edit(guarded: &Guarded, cookie: &str, text: &str, fields: &str) -> Reply {
     let form = format!("document%3Adefault.cedar={}&{fields}", escape(text));
     guarded.send("POST", "/policies/edit", cookie, &form)
 }
 
-pub fn session(guarded: &Guarded, name: &str, role: &str) -> String {
+pub(super) fn session(guarded: &Guarded, name: &str, role: &str) -> String {
     guarded.sign_in(&guarded.token("default", name, role))
 }
 

@@ -23,7 +23,7 @@ fn run_journey_at(url: &str, journey: &str, values: &[&str]) {
 
 /// Runs a script of `tests/browser/` with the browser, the folder of the modules, and `values`.
 #[track_caller]
-pub fn run_script(name: &str, values: &[&str]) {
+pub(crate) fn run_script(name: &str, values: &[&str]) {
     let script = format!("{}/browser/{name}", std::env::var("CARGO_MANIFEST_DIR").unwrap());
     let mut node = Command::new(services::require(services::NODE));
     node.arg(script).args([services::BROWSER, services::BROWSER_MODULES].map(services::require));

@@ -6,20 +6,20 @@ use crate::harness::{Reply, Request, escape};
 
 impl Guarded {
     /// Runs a command that must succeed, and returns its output.
-    pub fn output(&self, token: &str, arguments: &[&str]) -> String {
+    pub(crate) fn output(&self, token: &str, arguments: &[&str]) -> String {
         let ran = self.cli(token, arguments);
         assert_eq!(ran.code, 0, "{arguments:?}: {ran:?}");
         ran.stdout.trim().to_owned()
     }
 
-    pub fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
+    pub(crate) fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
         let request = Request::new(method, target).header("Accept", PAGES).header("Cookie", cookie);
         let kind = "application/x-www-form-urlencoded";
         request.body(kind, form.as_bytes()).send(self.server.address)
     }
 
     /// Signs in with a token and returns the session's cookie.
-    pub fn sign_in(&self, token: &str) -> String {
+    pub(crate) fn sign_in(&self, token: &str) -> String {
         let form = format!("token={token}&to={}", escape("/search?q=needle"));
         let reply = self.send("POST", "/sign-in", "", &form);
         assert_eq!((reply.status, reply.header("location")), (303, Some("/search?q=needle")));

@@ -27,7 +27,7 @@ const HEADER: usize = 11;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Method {
+pub(crate) enum Method {
     Raft,
     ShardMap,
     Propose,
@@ -62,7 +62,7 @@ enum Kind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CallError {
+pub(crate) enum CallError {
     Timeout(Duration),
     Refused(String),
 }
@@ -77,7 +77,7 @@ impl std::fmt::Display for CallError {
 }
 
 #[async_trait]
-pub trait Handler: Send + Sync + 'static {
+pub(crate) trait Handler: Send + Sync + 'static {
     async fn answer(&self, from: usize, method: Method, body: Bytes) -> Result<Vec<u8>, String>;
 
     fn on_heartbeat(&self, from: usize, body: &[u8]);
@@ -85,7 +85,7 @@ pub trait Handler: Send + Sync + 'static {
 
 type Waiting = BTreeMap<u64, oneshot::Sender<Result<Bytes, String>>>;
 
-pub struct Calls {
+pub(crate) struct Calls {
     me: usize,
     link: Arc<Link>,
     /// The number of the next call, and the reply channels of the calls that await an answer.
@@ -95,7 +95,7 @@ pub struct Calls {
 impl Calls {
     /// Call numbers start at a different value after each restart, so that answers to the previous
     /// process are ignored.
-    pub fn new(me: usize, generation: u64, link: Arc<Link>) -> Arc<Self> {
+    pub(crate) fn new(me: usize, generation: u64, link: Arc<Link>) -> Arc<Self> {
         Arc::new(Self { me, link, waiting: Mutex::new((generation << 32, Waiting::new())) })
     }
 
@@ -107,11 +107,11 @@ impl Calls {
         self.link.send(Packet { to, bytes: bytes.into() });
     }
 
-    pub fn send_heartbeat(&self, to: usize, body: &[u8]) {
+    pub(crate) fn send_heartbeat(&self, to: usize, body: &[u8]) {
         self.send(to, Kind::Request, Method::Beat, 0, body);
     }
 
-    pub async fn call(
+    pub(crate) async fn call(
         &self,
         to: usize,
         method: Method,
@@ -138,7 +138,7 @@ impl Calls {
         }
     }
 
-    pub async fn serve(
+    pub(crate) async fn serve(
         self: Arc<Self>,
         mut packets: UnboundedReceiver<Bytes>,
         answers: Arc<dyn Handler>,
@@ -181,7 +181,7 @@ fn read(packet: Bytes) -> Option<(usize, Kind, Method, u64, Bytes)> {
     Some((usize::from(*from), kind, method, call, packet.slice(HEADER..)))
 }
 
-pub fn number_of(name: &NodeName) -> usize {
+pub(crate) fn number_of(name: &NodeName) -> usize {
     let number = name.as_str().rsplit('-').next().and_then(|number| number.parse().ok());
     number.unwrap_or(usize::MAX)
 }

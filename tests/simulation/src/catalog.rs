@@ -15,10 +15,10 @@ use crate::remote::Remote;
 
 const DEADLINE: Duration = Duration::from_secs(2);
 
-pub type Document = u64;
+pub(crate) type Document = u64;
 
 #[derive(Clone, Debug, Default)]
-pub struct Rows {
+pub(crate) struct Rows {
     pub added: BTreeSet<Document>,
     pub indexed: BTreeSet<Document>,
     /// Documents that are waiting to be indexed or reindexed.
@@ -32,17 +32,17 @@ struct Tables {
 }
 
 #[derive(Default)]
-pub struct Database(Mutex<Tables>);
+pub(crate) struct Database(Mutex<Tables>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CatalogError {
+pub(crate) enum CatalogError {
     Fenced,
     /// There was no answer in time, so the change may have been made.
     Unavailable,
 }
 
 #[derive(Clone)]
-pub struct Catalog {
+pub(crate) struct Catalog {
     node: usize,
     database: Arc<Database>,
     remote: Arc<Remote>,
@@ -50,12 +50,12 @@ pub struct Catalog {
 }
 
 impl Database {
-    pub fn epochs(&self) -> BTreeMap<u32, u64> {
+    pub(crate) fn epochs(&self) -> BTreeMap<u32, u64> {
         self.0.lock().epochs.clone()
     }
 
     /// Returns the rows of a shard, for checks from outside the nodes.
-    pub fn rows(&self, shard: u32) -> Rows {
+    pub(crate) fn rows(&self, shard: u32) -> Rows {
         self.0.lock().shards.get(&shard).cloned().unwrap_or_default()
     }
 }
@@ -70,7 +70,7 @@ impl Tables {
 }
 
 impl Catalog {
-    pub fn new(
+    pub(crate) fn new(
         node: usize,
         database: Arc<Database>,
         remote: Arc<Remote>,
@@ -104,7 +104,7 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError::Fenced`] if the shard already has a later epoch.
-    pub async fn raise_epoch(&self, fence: Fence) -> Result<(), CatalogError> {
+    pub(crate) async fn raise_epoch(&self, fence: Fence) -> Result<(), CatalogError> {
         self.change(fence, move |tables| {
             let known = tables.epochs.entry(fence.shard).or_default();
             if *known > fence.epoch {
@@ -116,25 +116,25 @@ impl Catalog {
         .await
     }
 
-    pub async fn answers(&self) -> bool {
+    pub(crate) async fn answers(&self) -> bool {
         self.call(|_| Ok(())).await.is_ok()
     }
 
-    pub async fn epochs(&self) -> Result<BTreeMap<u32, u64>, CatalogError> {
+    pub(crate) async fn epochs(&self) -> Result<BTreeMap<u32, u64>, CatalogError> {
         self.call(|tables| Ok(tables.epochs.clone())).await
     }
 
     /// Returns the queued documents of a shard at once, for checks.
-    pub fn planned(&self, shard: u32) -> BTreeSet<Document> {
+    pub(crate) fn planned(&self, shard: u32) -> BTreeSet<Document> {
         self.database.rows(shard).planned
     }
 
-    pub async fn rows_of(&self, shard: u32) -> Result<Rows, CatalogError> {
+    pub(crate) async fn rows_of(&self, shard: u32) -> Result<Rows, CatalogError> {
         self.call(move |tables| Ok(tables.shards.get(&shard).cloned().unwrap_or_default())).await
     }
 
     /// Adds a document and queues it for indexing. Has no effect if the document already exists.
-    pub async fn add(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
+    pub(crate) async fn add(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         self.change(fence, move |tables| {
             tables.check(fence)?;
             let rows = tables.shards.entry(fence.shard).or_default();
@@ -146,7 +146,7 @@ impl Catalog {
         .await
     }
 
-    pub async fn plan(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
+    pub(crate) async fn plan(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         self.change(fence, move |tables| {
             tables.check(fence)?;
             tables.shards.entry(fence.shard).or_default().planned.insert(document);
@@ -155,7 +155,11 @@ impl Catalog {
         .await
     }
 
-    pub async fn indexed(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
+    pub(crate) async fn indexed(
+        &self,
+        fence: Fence,
+        document: Document,
+    ) -> Result<(), CatalogError> {
         let checker = Arc::clone(&self.checker);
         self.change(fence, move |tables| {
             tables.check(fence)?;

@@ -17,7 +17,7 @@ const MAX_LAG: Duration = Duration::from_secs(40);
 
 /// A point in the order of events of one simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment(u64);
+pub(crate) struct Moment(u64);
 
 #[derive(Clone, Debug)]
 struct IndexedDocument {
@@ -55,45 +55,45 @@ struct History {
 }
 
 #[derive(Default)]
-pub struct Checker(Mutex<History>);
+pub(crate) struct Checker(Mutex<History>);
 
 impl Checker {
-    pub fn set_now(&self, now: Duration) {
+    pub(crate) fn set_now(&self, now: Duration) {
         self.0.lock().now = now;
     }
 
-    pub fn log(&self, line: impl FnOnce() -> String) {
+    pub(crate) fn log(&self, line: impl FnOnce() -> String) {
         self.0.lock().log(&line());
     }
 
     /// Reports a problem. Only the first one is kept.
-    pub fn fail(&self, what: String) {
+    pub(crate) fn fail(&self, what: String) {
         self.0.lock().fail(what);
     }
 
-    pub fn failure(&self) -> Option<String> {
+    pub(crate) fn failure(&self) -> Option<String> {
         self.0.lock().wrong.clone()
     }
 
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         self.0.lock().lines.iter().cloned().collect()
     }
 
-    pub fn hash(&self) -> u64 {
+    pub(crate) fn hash(&self) -> u64 {
         self.0.lock().hash
     }
 
-    pub fn moment(&self) -> Moment {
+    pub(crate) fn moment(&self) -> Moment {
         let mut state = self.0.lock();
         state.moments += 1;
         Moment(state.moments)
     }
 
-    pub fn observe_map(&self, node: &str, map: &Arc<ShardMap>) {
+    pub(crate) fn observe_map(&self, node: &str, map: &Arc<ShardMap>) {
         self.0.lock().observe_map(node, map);
     }
 
-    pub fn observe_leader(&self, term: u64, disk: u64) {
+    pub(crate) fn observe_leader(&self, term: u64, disk: u64) {
         let mut state = self.0.lock();
         if state.leaders.insert((term, disk)) {
             state.log(&format!("disk {disk} leads in term {term}"));
@@ -102,7 +102,7 @@ impl Checker {
 
     /// Records that a node has applied a log entry. `made` is the term and Raft id of the leader that created the
     /// entry.
-    pub fn observe_applied(&self, node: &str, (group, index): (u32, u64), made: (u64, u64)) {
+    pub(crate) fn observe_applied(&self, node: &str, (group, index): (u32, u64), made: (u64, u64)) {
         let mut state = self.0.lock();
         let known = *state.applied.entry((group, index)).or_insert(made);
         if known != made {
@@ -112,7 +112,7 @@ impl Checker {
         }
     }
 
-    pub fn serves(&self, node: usize, fence: Fence) {
+    pub(crate) fn serves(&self, node: usize, fence: Fence) {
         let mut state = self.0.lock();
         let Fence { shard, epoch } = fence;
         state.log(&format!("node {node} serves shard {shard} under epoch {epoch}"));
@@ -122,25 +122,25 @@ impl Checker {
         }
     }
 
-    pub fn stands_in(&self, node: usize, shard: u32) {
+    pub(crate) fn stands_in(&self, node: usize, shard: u32) {
         let mut state = self.0.lock();
         state.log(&format!("node {node} stands in for shard {shard}"));
         state.stand_ins.insert((node, shard));
     }
 
-    pub fn takes_over(&self, node: usize, shard: u32) {
+    pub(crate) fn takes_over(&self, node: usize, shard: u32) {
         self.0.lock().stand_ins.remove(&(node, shard));
     }
 
     /// Checks a request that would change a shard in the catalog or in cold storage, even if it is refused.
-    pub fn check_write(&self, (node, shard): (usize, u32), target: &str) {
+    pub(crate) fn check_write(&self, (node, shard): (usize, u32), target: &str) {
         let mut state = self.0.lock();
         if state.stand_ins.contains(&(node, shard)) {
             state.fail(format!("node {node} stands in for shard {shard}, and writes to {target}"));
         }
     }
 
-    pub fn fenced(&self, fence: Fence) {
+    pub(crate) fn fenced(&self, fence: Fence) {
         let at = self.moment();
         let mut state = self.0.lock();
         let known = state.fences.entry(fence.shard).or_insert((fence.epoch, at));
@@ -149,13 +149,13 @@ impl Checker {
         }
     }
 
-    pub fn begin_upload(&self, shard: u32, documents: &BTreeSet<Document>) -> Moment {
+    pub(crate) fn begin_upload(&self, shard: u32, documents: &BTreeSet<Document>) -> Moment {
         self.0.lock().contents.entry(shard).or_default().insert(documents.clone());
         self.moment()
     }
 
     /// Records a finished upload, whose documents must not be lost from now on.
-    pub fn uploaded(&self, fence: Fence, begun: Moment, documents: &BTreeSet<Document>) {
+    pub(crate) fn uploaded(&self, fence: Fence, begun: Moment, documents: &BTreeSet<Document>) {
         let mut state = self.0.lock();
         let Fence { shard, epoch } = fence;
         if let Some((by, at)) = state.fences.get(&shard).copied()
@@ -175,7 +175,7 @@ impl Checker {
     }
 
     /// Returns whether a copy has all documents that were uploaded at least [`MAX_LAG`] ago, up to its epoch.
-    pub fn is_recent(&self, fence: Fence, documents: &BTreeSet<Document>) -> bool {
+    pub(crate) fn is_recent(&self, fence: Fence, documents: &BTreeSet<Document>) -> bool {
         let state = self.0.lock();
         let mut first = state.first_uploads.get(&fence.shard).into_iter().flatten();
         first.all(|(document, (at, epoch))| {
@@ -184,7 +184,13 @@ impl Checker {
     }
 
     /// Checks that a cluster that counts as green has a shard on the wanted number of nodes.
-    pub fn check_green(&self, node: &str, shard: u32, holders: &BTreeSet<NodeName>, wanted: usize) {
+    pub(crate) fn check_green(
+        &self,
+        node: &str,
+        shard: u32,
+        holders: &BTreeSet<NodeName>,
+        wanted: usize,
+    ) {
         if holders.len() < wanted {
             self.fail(format!(
                 "{node} reports green, but of {wanted} copies of shard {shard} only these exist: {holders:?}"
@@ -194,7 +200,7 @@ impl Checker {
 
     /// Checks the deletion of a shard's files. `holders` are the other nodes that had the shard. `kept` are the documents
     /// on their disks and in the catalog's queue.
-    pub fn check_deletion(
+    pub(crate) fn check_deletion(
         &self,
         (node, shard): (usize, u32),
         holders: &BTreeSet<NodeName>,
@@ -213,7 +219,7 @@ impl Checker {
         }
     }
 
-    pub fn uploads_of(&self, shard: u32, epoch: u64) -> BTreeSet<Document> {
+    pub(crate) fn uploads_of(&self, shard: u32, epoch: u64) -> BTreeSet<Document> {
         let state = self.0.lock();
         let uploads = state.uploads.get(&shard).into_iter().flat_map(|all| all.range(..=epoch));
         uploads.flat_map(|(_, documents)| documents).copied().collect()
@@ -221,7 +227,7 @@ impl Checker {
 
     /// Checks a copy of a shard after an update. Its documents must equal those of one upload, and no uploaded document
     /// of `before` may be missing. Uploads that a former owner finishes after the update do not count.
-    pub fn check_copy(
+    pub(crate) fn check_copy(
         &self,
         (node, shard): (usize, u32),
         before: &BTreeSet<Document>,
@@ -244,7 +250,7 @@ impl Checker {
 
     /// Checks a copy that a node considers up to date. It must have all documents that were uploaded before the node
     /// checked cold storage.
-    pub fn check_current_copy(
+    pub(crate) fn check_current_copy(
         &self,
         (node, shard): (usize, u32),
         uploaded: &BTreeSet<Document>,
@@ -259,7 +265,7 @@ impl Checker {
     }
 
     /// Checks a restored shard. It must have all documents that were uploaded before.
-    pub fn check_restored(
+    pub(crate) fn check_restored(
         &self,
         fence: Fence,
         uploaded: &BTreeSet<Document>,
@@ -274,7 +280,7 @@ impl Checker {
         }
     }
 
-    pub fn indexed(&self, fence: Fence, document: Document) {
+    pub(crate) fn indexed(&self, fence: Fence, document: Document) {
         let at = self.moment();
         let mut state = self.0.lock();
         let Fence { shard, epoch } = fence;
@@ -282,19 +288,19 @@ impl Checker {
         state.indexed.entry(shard).or_default().push(IndexedDocument { document, epoch, at });
     }
 
-    pub fn acknowledged(&self, shard: u32, document: Document) {
+    pub(crate) fn acknowledged(&self, shard: u32, document: Document) {
         let mut state = self.0.lock();
         state.log(&format!("document {document} of shard {shard} is acknowledged"));
         state.acknowledged.entry(shard).or_default().insert(document);
     }
 
-    pub fn acknowledged_documents(&self, shard: u32) -> BTreeSet<Document> {
+    pub(crate) fn acknowledged_documents(&self, shard: u32) -> BTreeSet<Document> {
         self.0.lock().acknowledged.get(&shard).cloned().unwrap_or_default()
     }
 
     /// Checks an answer that claims to be complete. It must have all documents that were indexed before the request,
     /// except those indexed under a later epoch than the answer's. An answer from a copy must cover all epochs.
-    pub fn check_complete_answer(
+    pub(crate) fn check_complete_answer(
         &self,
         fence: Fence,
         asked: Moment,
@@ -316,7 +322,7 @@ impl Checker {
     }
 
     /// Checks the documents that a reader has got page by page since `begun`. `fence` has the lowest epoch of its pages.
-    pub fn check_pages(&self, fence: Fence, begun: Moment, documents: &[Document]) {
+    pub(crate) fn check_pages(&self, fence: Fence, begun: Moment, documents: &[Document]) {
         let once: BTreeSet<Document> = documents.iter().copied().collect();
         if once.len() < documents.len() {
             let shard = fence.shard;

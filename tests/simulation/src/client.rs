@@ -22,7 +22,7 @@ const CLIENTS: usize = 3;
 const RETRY: Duration = Duration::from_millis(500);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
-pub struct Clients {
+pub(crate) struct Clients {
     calls: Arc<Calls>,
     size: Size,
     checker: Arc<Checker>,
@@ -33,7 +33,7 @@ pub struct Clients {
 }
 
 impl Clients {
-    pub fn start(
+    pub(crate) fn start(
         link: &Arc<Link>,
         size: Size,
         checker: &Arc<Checker>,
@@ -63,16 +63,16 @@ impl Clients {
         clients
     }
 
-    pub fn are_busy(&self) -> bool {
+    pub(crate) fn are_busy(&self) -> bool {
         self.busy.load(Ordering::Relaxed) > 0
     }
 
     /// Lets the operator begin to move shards.
-    pub fn allow_moves(&self) {
+    pub(crate) fn allow_moves(&self) {
         self.may_move.store(true, Ordering::Relaxed);
     }
 
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.is_running.store(false, Ordering::Relaxed);
     }
 
@@ -203,7 +203,7 @@ impl Clients {
     }
 
     /// Reads every shard through every node, from its owner and from its copies. Returns the first problem, if any.
-    pub async fn read_all(&self) -> Option<String> {
+    pub(crate) async fn read_all(&self) -> Option<String> {
         let nodes = 0..self.size.nodes;
         let pairs = nodes.flat_map(|node| (0..self.size.shards).map(move |shard| (node, shard)));
         let kinds = if self.size.copies > 1 { &[false, true][..] } else { &[false] };
@@ -215,7 +215,7 @@ impl Clients {
 
     /// Adds a document to every shard through all nodes but one. Returns when each of these nodes has given a complete
     /// answer with all documents that were acknowledged until then.
-    pub async fn add_and_find_everywhere(&self, except: usize) {
+    pub(crate) async fn add_and_find_everywhere(&self, except: usize) {
         let mut adding = Vec::new();
         for node in (0..self.size.nodes).filter(|node| *node != except) {
             adding.extend((0..self.size.shards).map(|shard| self.add_and_find(node, shard)));
@@ -241,7 +241,12 @@ impl Clients {
         }
     }
 
-    pub async fn read_until_answered(&self, through: usize, shard: u32, may_be_incomplete: bool) {
+    pub(crate) async fn read_until_answered(
+        &self,
+        through: usize,
+        shard: u32,
+        may_be_incomplete: bool,
+    ) {
         let is_enough = |found: ShardResponse| found.is_complete || may_be_incomplete;
         while !self.read(through, shard, false).await.is_some_and(is_enough) {
             sleep(RETRY).await;

@@ -26,19 +26,19 @@ use crate::remote::Remote;
 use crate::shutdown::ShutdownPhase;
 use crate::store::{Bucket, Store};
 
-pub const TICK: Duration = Duration::from_millis(20);
+pub(crate) const TICK: Duration = Duration::from_millis(20);
 const GREEN_INTERVAL: Duration = Duration::from_millis(200);
 const RESTART: Duration = Duration::from_millis(500);
-pub const NORMAL_NETWORK_LATENCY: Duration = Duration::from_millis(40);
+pub(crate) const NORMAL_NETWORK_LATENCY: Duration = Duration::from_millis(40);
 
 thread_local! {
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-pub const THREAD_PREFIX: &str = "seed-";
+pub(crate) const THREAD_PREFIX: &str = "seed-";
 
 /// Records panics of simulated nodes. Otherwise these would only end a task and go unnoticed.
-pub fn record_panics() {
+pub(crate) fn record_panics() {
     static NOTING: Once = Once::new();
     NOTING.call_once(|| {
         let before = std::panic::take_hook();
@@ -53,12 +53,12 @@ pub fn record_panics() {
     });
 }
 
-pub fn take_panic() -> Option<String> {
+pub(crate) fn take_panic() -> Option<String> {
     PANIC.take()
 }
 
 /// A node's machine, and the state that survives the node's crashes.
-pub struct NodeSlot {
+pub(crate) struct NodeSlot {
     pub machine: Machine,
     /// The running node, once it takes part in the cluster.
     pub process: Arc<Mutex<Option<RunningNode>>>,
@@ -74,7 +74,7 @@ pub struct NodeSlot {
     maps: Option<[Arc<ShardMap>; 2]>,
 }
 
-pub struct Cluster {
+pub(crate) struct Cluster {
     network: turmoil::Sim<'static>,
     pub now: Duration,
     pub slots: Vec<NodeSlot>,
@@ -107,7 +107,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the real machine cannot run the simulation.
-    pub fn new(seed: u64) -> anyhow::Result<Self> {
+    pub(crate) fn new(seed: u64) -> anyhow::Result<Self> {
         let mut rng = Random::new(seed);
         let size = Size {
             nodes: usize::try_from(rng.between(3, 5))?,
@@ -163,7 +163,7 @@ impl Cluster {
         })
     }
 
-    pub fn network(&mut self) -> &mut turmoil::Sim<'static> {
+    pub(crate) fn network(&mut self) -> &mut turmoil::Sim<'static> {
         &mut self.network
     }
 
@@ -171,7 +171,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the real machine cannot continue the simulation.
-    pub fn step(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn step(&mut self) -> anyhow::Result<()> {
         self.now += TICK;
         self.checker.set_now(self.now);
         let stepped = self.network.step();
@@ -259,7 +259,12 @@ impl Cluster {
     ///
     /// # Errors
     /// When the real machine cannot continue the simulation.
-    pub fn crash(&mut self, number: usize, down: Duration, with_disks: bool) -> anyhow::Result<()> {
+    pub(crate) fn crash(
+        &mut self,
+        number: usize,
+        down: Duration,
+        with_disks: bool,
+    ) -> anyhow::Result<()> {
         let slot = &mut self.slots[number];
         slot.machine.crash(self.now + down);
         (slot.maps, slot.ending) = (None, None);
@@ -274,7 +279,7 @@ impl Cluster {
     }
 
     /// Recreates the Raft group from one node's disk, as an operator would after the loss of a majority.
-    pub fn recover(&mut self, number: usize) -> anyhow::Result<()> {
+    pub(crate) fn recover(&mut self, number: usize) -> anyhow::Result<()> {
         self.crash(number, RESTART, false)?;
         let slot = &self.slots[number];
         let claim = slot.known.lock().claim.clone();
@@ -297,7 +302,7 @@ impl Cluster {
     }
 
     /// Asks a node to stop. It is started again `down` after it has stopped.
-    pub fn end(&mut self, number: usize, down: Duration) {
+    pub(crate) fn end(&mut self, number: usize, down: Duration) {
         let slot = &mut self.slots[number];
         if let Some(process) = cloned(&slot.process) {
             process.ending.ask();
@@ -305,7 +310,7 @@ impl Cluster {
         }
     }
 
-    pub fn running_nodes(&self) -> Vec<(usize, RunningNode)> {
+    pub(crate) fn running_nodes(&self) -> Vec<(usize, RunningNode)> {
         let processes = self.slots.iter().enumerate();
         processes.filter_map(|(number, slot)| Some((number, cloned(&slot.process)?))).collect()
     }
@@ -364,7 +369,7 @@ impl Cluster {
     }
 
     /// Returns a node that does not take part or would not report the cluster as green, if there is one.
-    pub fn not_green(&self) -> Option<String> {
+    pub(crate) fn not_green(&self) -> Option<String> {
         let is_green = |slot: &NodeSlot| {
             cloned(&slot.process).is_some_and(|process| process.is_green(self.size))
         };
@@ -373,7 +378,7 @@ impl Cluster {
     }
 
     /// Describes a shard that a node has on its disk although the map does not name the node for it, if there is one.
-    pub fn undeleted(&self) -> Option<String> {
+    pub(crate) fn undeleted(&self) -> Option<String> {
         self.running_nodes().into_iter().find_map(|(number, process)| {
             let (map, me) = (process.router.map(), process.router.me());
             let is_named =
@@ -384,13 +389,13 @@ impl Cluster {
         })
     }
 
-    pub fn newest_map(&self) -> Option<Arc<ShardMap>> {
+    pub(crate) fn newest_map(&self) -> Option<Arc<ShardMap>> {
         let maps = self.running_nodes().into_iter().map(|(_, process)| process.router.map());
         maps.max_by_key(|map| map.version())
     }
 
     /// `None` stands for all nodes.
-    pub fn block_calls(&self, from: Option<usize>, to: Option<usize>, is_blocked: bool) {
+    pub(crate) fn block_calls(&self, from: Option<usize>, to: Option<usize>, is_blocked: bool) {
         let nodes = |one: Option<usize>| one.map_or(0..self.slots.len(), |one| one..one + 1);
         for slot in &self.slots[nodes(from)] {
             let mut blocked = slot.machine.link.blocked.lock();
@@ -402,7 +407,7 @@ impl Cluster {
     }
 
     /// Starts [`Clients::add_and_find_everywhere`]. The result becomes `None` when that has ended.
-    pub fn use_everything(&self, except: usize) -> Arc<Mutex<Option<String>>> {
+    pub(crate) fn use_everything(&self, except: usize) -> Arc<Mutex<Option<String>>> {
         let left = shared(Some("a document is not added, or not found".to_owned()));
         let (clients, message) = (Arc::clone(&self.clients), Arc::clone(&left));
         self.client_clock.spawn(async move {
@@ -413,7 +418,7 @@ impl Cluster {
     }
 
     /// Returns the shards with indexed documents that cold storage lacks.
-    pub fn not_uploaded(&self) -> BTreeSet<u32> {
+    pub(crate) fn not_uploaded(&self) -> BTreeSet<u32> {
         let is_ahead = |shard: &u32| {
             !self.tables.rows(*shard).indexed.is_subset(&self.checker.uploads_of(*shard, u64::MAX))
         };
@@ -421,7 +426,7 @@ impl Cluster {
     }
 
     /// Starts [`Clients::read_until_answered`] for every running node and shard. The result has the pairs that are left.
-    pub fn read_through_survivors(
+    pub(crate) fn read_through_survivors(
         &self,
         may_be_incomplete: &BTreeSet<u32>,
     ) -> Arc<Mutex<BTreeSet<(usize, u32)>>> {
@@ -440,12 +445,12 @@ impl Cluster {
         unread
     }
 
-    pub fn cut_database(&self, is_cut: bool) {
+    pub(crate) fn cut_database(&self, is_cut: bool) {
         (0..self.slots.len()).for_each(|node| self.database.set_cut(node, is_cut));
     }
 
     /// Returns why the cluster has not settled yet; `None` if it has.
-    pub fn unsettled(&self) -> Option<String> {
+    pub(crate) fn unsettled(&self) -> Option<String> {
         let processes = self.running_nodes();
         if processes.len() < self.slots.len() {
             return Some("not all nodes take part".to_owned());
@@ -511,7 +516,7 @@ impl Cluster {
 
     /// Describes what is still pending after `count` nodes were asked to stop. These nodes must have stopped, and the
     /// others must serve all shards and have a leader.
-    pub fn pending_takeover(&self, count: usize) -> Option<String> {
+    pub(crate) fn pending_takeover(&self, count: usize) -> Option<String> {
         let processes = self.running_nodes();
         if processes.len() + count > self.slots.len() {
             return Some("they have not ended".to_owned());
@@ -574,7 +579,7 @@ impl Cluster {
 
     /// Starts reading every shard through every node. The result describes the pending read or its first problem, and
     /// becomes `None` on success.
-    pub fn read_everything(&self) -> Arc<Mutex<Option<String>>> {
+    pub(crate) fn read_everything(&self) -> Arc<Mutex<Option<String>>> {
         let left = shared(Some("clients read everything".to_owned()));
         let (clients, message) = (Arc::clone(&self.clients), Arc::clone(&left));
         self.client_clock.spawn(async move {

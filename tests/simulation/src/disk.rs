@@ -57,7 +57,7 @@ struct Image {
 }
 
 #[derive(Clone, Default)]
-pub struct Disk(Arc<Mutex<Image>>);
+pub(crate) struct Disk(Arc<Mutex<Image>>);
 
 impl fmt::Debug for Disk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -68,7 +68,7 @@ impl fmt::Debug for Disk {
 impl Disk {
     /// Simulates a loss of power, and returns the disk as it is found afterwards. Each unsynced write is lost, torn or
     /// kept.
-    pub fn crash(&self, rng: &mut Random) -> Self {
+    pub(crate) fn crash(&self, rng: &mut Random) -> Self {
         let mut image = self.0.lock();
         image.dead = true;
         let mut left = std::mem::take(&mut image.seen);
@@ -93,7 +93,7 @@ impl Disk {
         Self(Arc::new(Mutex::new(Image { seen: left, ..Image::default() })))
     }
 
-    pub fn open(&self) -> Result<redb::Database, redb::DatabaseError> {
+    pub(crate) fn open(&self) -> Result<redb::Database, redb::DatabaseError> {
         redb::Builder::new().set_cache_size(1 << 20).create_with_backend(self.clone())
     }
 }
@@ -150,26 +150,26 @@ impl StorageBackend for Disk {
 }
 
 #[derive(Debug)]
-pub struct DiskLatency {
+pub(crate) struct DiskLatency {
     state: Mutex<(Random, Duration)>,
     is_hung: AtomicBool,
 }
 
 impl DiskLatency {
     /// Returns a scheduler that delays each disk access by up to `most`.
-    pub fn new(rng: Random, most: Duration) -> Arc<Self> {
+    pub(crate) fn new(rng: Random, most: Duration) -> Arc<Self> {
         Arc::new(Self { state: Mutex::new((rng, most)), is_hung: AtomicBool::default() })
     }
 
-    pub fn set(&self, most: Duration) {
+    pub(crate) fn set(&self, most: Duration) {
         self.state.lock().1 = most;
     }
 
-    pub fn set_hung(&self, is_hung: bool) {
+    pub(crate) fn set_hung(&self, is_hung: bool) {
         self.is_hung.store(is_hung, Ordering::Relaxed);
     }
 
-    pub fn is_hung(&self) -> bool {
+    pub(crate) fn is_hung(&self) -> bool {
         self.is_hung.load(Ordering::Relaxed)
     }
 

@@ -8,7 +8,7 @@ use aeterna_testkit::Random;
 use crate::remote::LinkQuality;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub(crate) enum Fault {
     Partition(usize, usize),
     OneWayPartition {
         from: usize,
@@ -54,7 +54,7 @@ pub enum Fault {
     },
 }
 
-pub const BAD_STORE: LinkQuality = LinkQuality {
+pub(crate) const BAD_STORE: LinkQuality = LinkQuality {
     latency: Duration::from_millis(200),
     refused: 60,
     lost: 60,
@@ -64,7 +64,7 @@ pub const BAD_STORE: LinkQuality = LinkQuality {
 };
 
 /// The link to the database during [`Fault::BadDatabase`]. Requests arrive either in time or never.
-pub const BAD_DATABASE: LinkQuality = LinkQuality {
+pub(crate) const BAD_DATABASE: LinkQuality = LinkQuality {
     latency: Duration::from_millis(150),
     refused: 60,
     lost: 60,
@@ -120,7 +120,7 @@ const KINDS: [Kind; 21] = [
 
 /// How often each kind of fault occurs in a simulation.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub(crate) struct Plan {
     nodes: usize,
     weights: Vec<(u64, Kind)>,
     pub pause: Duration,
@@ -128,7 +128,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn new(rng: &mut Random, nodes: usize) -> Self {
+    pub(crate) fn new(rng: &mut Random, nodes: usize) -> Self {
         // Each seed favours a few kinds of faults, because that finds more bugs than an even mix of all kinds.
         let weights = KINDS.map(|kind| {
             let weight = match rng.below(4) {
@@ -144,7 +144,7 @@ impl Plan {
         Self { nodes, weights: weights.to_vec(), pause, lasts }
     }
 
-    pub fn next(&self, rng: &mut Random) -> Option<Fault> {
+    pub(crate) fn next(&self, rng: &mut Random) -> Option<Fault> {
         let all: u64 = self.weights.iter().map(|(weight, _)| weight).sum();
         if all == 0 {
             return None;

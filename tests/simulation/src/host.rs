@@ -31,7 +31,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of unanswered probes in a row after which the database counts as lost.
 const PROBES: usize = 2;
 
-pub struct HostSetup {
+pub(crate) struct HostSetup {
     pub node: usize,
     pub disk: PathBuf,
     pub cluster: (Uuid, u32),
@@ -56,7 +56,7 @@ fn config((cluster, shards): (Uuid, u32), cold: ColdStorage) -> ClusterShards {
     }
 }
 
-pub struct Host {
+pub(crate) struct Host {
     shards: Arc<Shards>,
     indexes: Arc<Indexes>,
     count: u32,
@@ -64,7 +64,7 @@ pub struct Host {
     failed_probes: AtomicUsize,
 }
 
-pub struct ReadResult {
+pub(crate) struct ReadResult {
     pub documents: BTreeSet<Document>,
     pub is_complete: bool,
     /// The epoch under which the shard is served; `None` if a copy answered.
@@ -272,7 +272,7 @@ impl ShardBackend for Indexes {
 }
 
 impl Host {
-    pub fn new(parts: HostSetup) -> Arc<Self> {
+    pub(crate) fn new(parts: HostSetup) -> Arc<Self> {
         let HostSetup { node, disk, cluster, cold, catalog, checker, is_full, heartbeats } = parts;
         let (open, writing, in_flight) = Default::default();
         let indexes = Indexes { node, disk, catalog, checker, open, writing, in_flight, is_full };
@@ -285,7 +285,7 @@ impl Host {
         })
     }
 
-    pub fn start(self: &Arc<Self>) {
+    pub(crate) fn start(self: &Arc<Self>) {
         tokio::spawn(Arc::clone(self).probe_database());
         let (indexes, shards) = (&self.indexes, &self.shards);
         tokio::spawn(shards::upload(Arc::clone(indexes), Arc::clone(shards)));
@@ -302,14 +302,14 @@ impl Host {
         }
     }
 
-    pub fn on_disk(&self) -> Vec<u32> {
+    pub(crate) fn on_disk(&self) -> Vec<u32> {
         let is_there = |shard: &u32| {
             self.shards.held(*shard).is_some() || self.indexes.places(*shard).has_files()
         };
         (0..self.count).filter(is_there).collect()
     }
 
-    pub fn report(&self) -> DiskReport {
+    pub(crate) fn report(&self) -> DiskReport {
         let is_real = |shard: &u32| {
             let (held, open) = (self.shards.held(*shard), self.indexes.open.lock());
             held.zip(open.get(shard)).is_some_and(|(held, OpenShard { index, .. })| {
@@ -344,22 +344,22 @@ impl Host {
         Ok(documents)
     }
 
-    pub fn is_at_work(&self) -> bool {
+    pub(crate) fn is_at_work(&self) -> bool {
         self.indexes.in_flight.load(Ordering::Relaxed) > 0 || self.shards.is_uploading()
     }
 
-    pub fn writes(&self, shard: u32) -> Option<u64> {
+    pub(crate) fn writes(&self, shard: u32) -> Option<u64> {
         self.shards.serves(shard)
     }
 
-    pub fn serving(&self) -> BTreeMap<u32, u64> {
+    pub(crate) fn serving(&self) -> BTreeMap<u32, u64> {
         let all = self.shards.all_held();
         let serving = all.iter().filter(|held| held.is_serving());
         serving.map(|held| (held.shard, held.epoch)).collect()
     }
 
     /// Adds a document to a shard that is held under an epoch. Once this returns, the document must not be lost.
-    pub async fn add(&self, fence: Fence, document: Document) -> Result<(), String> {
+    pub(crate) async fn add(&self, fence: Fence, document: Document) -> Result<(), String> {
         if self.writes(fence.shard) != Some(fence.epoch) {
             return Err("stale epoch".to_owned());
         }
@@ -369,7 +369,7 @@ impl Host {
 
     /// Searches a shard for a caller that knows at least epoch `newest`, like `node::gather`. The database is
     /// asked after the search has begun, so the result shows whether a copy is complete.
-    pub async fn read(&self, shard: u32, newest: u64) -> Result<ReadResult, String> {
+    pub(crate) async fn read(&self, shard: u32, newest: u64) -> Result<ReadResult, String> {
         let rows = match self.shards.searched_copy(shard) {
             Some(_) => timeout(CATALOG_TIMEOUT, self.indexes.catalog.rows_of(shard)).await,
             None => Ok(Ok(Rows::default())),
@@ -389,17 +389,17 @@ impl Host {
         Ok(ReadResult { documents, is_complete: has_all && !copy.is_stale, epoch: None })
     }
 
-    pub fn documents(&self, shard: u32) -> Option<BTreeSet<Document>> {
+    pub(crate) fn documents(&self, shard: u32) -> Option<BTreeSet<Document>> {
         self.shards.held(shard).map(|_| self.indexes.documents(shard))
     }
 
     /// Returns the documents of a copy, with the epoch of the owner that it follows.
-    pub fn copy_of(&self, shard: u32) -> Option<(u64, BTreeSet<Document>)> {
+    pub(crate) fn copy_of(&self, shard: u32) -> Option<(u64, BTreeSet<Document>)> {
         let held = self.shards.held(shard).filter(|held| held.is_replica())?;
         Some((held.epoch, self.indexes.documents(shard)))
     }
 
-    pub async fn work(&self) {
+    pub(crate) async fn work(&self) {
         self.check_served_shards();
         for (shard, epoch) in self.serving() {
             self.index(Fence { shard, epoch }).await;

@@ -66,7 +66,7 @@ impl Part {
     }
 }
 
-pub fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+pub(crate) fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     wait_until(cluster, "after the start", Cluster::not_green)?;
     // The first rebalancing.
     pass(cluster, HEARTBEAT_TIMEOUT)?;
@@ -81,7 +81,7 @@ pub fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
 }
 
 /// Makes every access to one node's Raft log wait.
-pub fn hang_disk(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+pub(crate) fn hang_disk(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     pass(cluster, COMMON_RECOVERY)?;
     let any = rng.index(cluster.slots.len());
     let node = leader(cluster).filter(|_| rng.permille(500)).unwrap_or(any);

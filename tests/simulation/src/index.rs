@@ -22,7 +22,7 @@ struct Manifest {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Index {
+pub(crate) struct Index {
     folder: PathBuf,
     manifest: Manifest,
     documents: BTreeSet<Document>,
@@ -30,7 +30,7 @@ pub struct Index {
 
 impl Index {
     /// Opens the index in a folder; a missing one is empty.
-    pub fn open(folder: &Path) -> io::Result<Self> {
+    pub(crate) fn open(folder: &Path) -> io::Result<Self> {
         let mut index = Self { folder: folder.to_owned(), ..Self::default() };
         match fs::read(folder.join(MANIFEST_FILE)) {
             Ok(text) => index.manifest = serde_json::from_slice(&text)?,
@@ -45,20 +45,20 @@ impl Index {
         Ok(index)
     }
 
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         !self.folder.as_os_str().is_empty()
     }
 
     /// Returns whether the index is open and its files still exist. There are none before the first commit.
-    pub fn is_on_disk(&self) -> bool {
+    pub(crate) fn is_on_disk(&self) -> bool {
         self.is_open() && (self.generation() == 0 || self.folder.join(MANIFEST_FILE).exists())
     }
 
-    pub fn generation(&self) -> u64 {
+    pub(crate) fn generation(&self) -> u64 {
         self.manifest.generation
     }
 
-    pub fn documents(&self) -> &BTreeSet<Document> {
+    pub(crate) fn documents(&self) -> &BTreeSet<Document> {
         &self.documents
     }
 
@@ -66,7 +66,7 @@ impl Index {
     ///
     /// # Errors
     /// When the index is not open, which only a deliberate bug causes, or a file cannot be written.
-    pub fn commit(&mut self, documents: &[Document]) -> io::Result<()> {
+    pub(crate) fn commit(&mut self, documents: &[Document]) -> io::Result<()> {
         if self.folder.as_os_str().is_empty() {
             return Err(io::Error::other("the index is not open yet"));
         }
@@ -86,7 +86,7 @@ impl Index {
     }
 
     /// Links the files of the last commit into another folder.
-    pub fn export(&self, into: &Path) -> io::Result<()> {
+    pub(crate) fn export(&self, into: &Path) -> io::Result<()> {
         empty(into)?;
         // There are no files before the first commit.
         let manifest = (self.manifest.generation > 0).then_some(MANIFEST_FILE);
@@ -98,7 +98,7 @@ impl Index {
     }
 }
 
-pub fn empty(folder: &Path) -> io::Result<()> {
+pub(crate) fn empty(folder: &Path) -> io::Result<()> {
     remove(folder)?;
     fs::create_dir_all(folder)
 }

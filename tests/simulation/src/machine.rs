@@ -18,10 +18,10 @@ use crate::disk::{Disk, DiskLatency};
 use crate::network::Link;
 
 /// Rate of a correct clock, in thousandths.
-pub const NORMAL_CLOCK_RATE: u64 = 1_000;
-pub const NORMAL_DISK_LATENCY: Duration = Duration::from_millis(5);
+pub(crate) const NORMAL_CLOCK_RATE: u64 = 1_000;
+pub(crate) const NORMAL_DISK_LATENCY: Duration = Duration::from_millis(5);
 
-pub struct Clock {
+pub(crate) struct Clock {
     runtime: Runtime,
     /// Time that the clock still has to advance, in microseconds.
     owed: u64,
@@ -29,7 +29,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    pub fn new() -> anyhow::Result<Self> {
+    pub(crate) fn new() -> anyhow::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
@@ -38,17 +38,17 @@ impl Clock {
         Ok(Self { runtime, owed: 0, rate: NORMAL_CLOCK_RATE })
     }
 
-    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(task);
     }
 
-    pub fn advance(&mut self, duration: Duration) {
+    pub(crate) fn advance(&mut self, duration: Duration) {
         let millis = self.owe(duration);
         self.runtime.block_on(async { tokio::time::sleep(millis).await });
     }
 
     /// Advances the clock without running the tasks, as after a pause.
-    pub fn jump(&mut self, duration: Duration) {
+    pub(crate) fn jump(&mut self, duration: Duration) {
         let millis = self.owe(duration);
         self.runtime.block_on(async { tokio::time::advance(millis).await });
     }
@@ -62,13 +62,13 @@ impl Clock {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineState {
+pub(crate) enum MachineState {
     Running,
     Down { until: Duration },
     Paused { since: Duration, until: Duration },
 }
 
-pub struct Machine {
+pub(crate) struct Machine {
     /// Number of times that the node has been started.
     pub generation: u64,
     pub state: MachineState,
@@ -86,7 +86,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    pub fn new(link: Arc<Link>, folder: PathBuf, mut rng: Random) -> Self {
+    pub(crate) fn new(link: Arc<Link>, folder: PathBuf, mut rng: Random) -> Self {
         let latency = DiskLatency::new(rng.fork(), NORMAL_DISK_LATENCY);
         Self {
             generation: 0,
@@ -102,7 +102,7 @@ impl Machine {
         }
     }
 
-    pub fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.state == MachineState::Running
     }
 
@@ -110,7 +110,7 @@ impl Machine {
     ///
     /// # Errors
     /// When the real machine cannot create a runtime or a folder.
-    pub fn start(
+    pub(crate) fn start(
         &mut self,
         software: impl Future<Output = ()> + Send + 'static,
     ) -> anyhow::Result<()> {
@@ -123,7 +123,7 @@ impl Machine {
         Ok(())
     }
 
-    pub fn crash(&mut self, until: Duration) {
+    pub(crate) fn crash(&mut self, until: Duration) {
         self.link.unplug();
         // The disk crashes first, so that tasks cannot write while they are dropped.
         self.disk = self.disk.crash(&mut self.rng);
@@ -131,16 +131,16 @@ impl Machine {
         self.state = MachineState::Down { until };
     }
 
-    pub fn lose_disks(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn lose_disks(&mut self) -> anyhow::Result<()> {
         self.disk = Disk::default();
         crate::index::empty(&self.folder).context("cannot empty a simulated disk")
     }
 
-    pub fn pause(&mut self, now: Duration, until: Duration) {
+    pub(crate) fn pause(&mut self, now: Duration, until: Duration) {
         self.state = MachineState::Paused { since: now, until };
     }
 
-    pub fn tick(&mut self, now: Duration, tick: Duration) {
+    pub(crate) fn tick(&mut self, now: Duration, tick: Duration) {
         let Some(clock) = &mut self.clock else { return };
         clock.rate = self.rate;
         match self.state {
@@ -154,10 +154,10 @@ impl Machine {
     }
 }
 
-pub fn shared<T>(value: T) -> Arc<Mutex<T>> {
+pub(crate) fn shared<T>(value: T) -> Arc<Mutex<T>> {
     Arc::new(Mutex::new(value))
 }
 
-pub fn cloned<T: Clone>(shared: &Mutex<T>) -> T {
+pub(crate) fn cloned<T: Clone>(shared: &Mutex<T>) -> T {
     shared.lock().clone()
 }

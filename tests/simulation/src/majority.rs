@@ -18,7 +18,7 @@ const MIN_OUTAGE: Duration = HEARTBEAT_TIMEOUT.saturating_mul(3);
 const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 /// Kills two or all three voters while documents are added. They return with their disks.
-pub fn kill_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+pub(crate) fn kill_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     let Some((leader, (one, other))) = healthy_voters(cluster) else { return Ok(()) };
     let mut victims = vec![leader, one, other];
     rng.shuffle(&mut victims);

@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-pub const INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeReport {
+pub(crate) struct NodeReport {
     /// Grows with each start.
     pub generation: u64,
     /// Grows with each interval.
@@ -43,7 +43,7 @@ pub struct NodeReport {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CheckResults {
+pub(crate) struct CheckResults {
     cannot_call: BTreeSet<NodeName>,
     has_store: bool,
     has_passed: bool,
@@ -51,7 +51,7 @@ pub struct CheckResults {
 }
 
 impl CheckResults {
-    pub fn of(checks: &Checks, has_hung_disk: bool) -> Self {
+    pub(crate) fn of(checks: &Checks, has_hung_disk: bool) -> Self {
         let mut report = Holdings::default();
         checks.report(&mut report);
         Self {
@@ -65,7 +65,7 @@ impl CheckResults {
 
 /// A node's [`Holdings`], with the truth about them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskReport {
+pub(crate) struct DiskReport {
     pub copies: Vec<u32>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub incomplete_copies: Vec<u32>,
@@ -114,21 +114,21 @@ struct Peers {
     made: Instant,
 }
 
-pub struct Heartbeats {
+pub(crate) struct Heartbeats {
     me: NodeName,
     timeout: Duration,
     state: Mutex<Peers>,
 }
 
 impl Heartbeats {
-    pub fn new(me: NodeName, timeout: Duration) -> Arc<Self> {
+    pub(crate) fn new(me: NodeName, timeout: Duration) -> Arc<Self> {
         let (known, view, holdings) = Default::default();
         let state = Peers { known, view, holdings, made: Instant::now() };
         Arc::new(Self { me, timeout, state: Mutex::new(state) })
     }
 
     /// Records this node's facts. Returns the message to send, which also has the known facts of all other nodes.
-    pub fn beat(&self, mine: NodeReport) -> Vec<u8> {
+    pub(crate) fn beat(&self, mine: NodeReport) -> Vec<u8> {
         let mut state = self.state.lock();
         state.take(&self.me, mine);
         let message: BTreeMap<&NodeName, &NodeReport> =
@@ -139,7 +139,7 @@ impl Heartbeats {
         message
     }
 
-    pub fn on_heartbeat(&self, message: &[u8]) {
+    pub(crate) fn on_heartbeat(&self, message: &[u8]) {
         let Ok(message) = serde_json::from_slice::<BTreeMap<NodeName, NodeReport>>(message) else {
             return;
         };
@@ -153,7 +153,7 @@ impl Heartbeats {
     }
 
     /// Returns the nodes that really had a shard at their last report that has arrived here.
-    pub fn real_holders(&self, shard: u32) -> BTreeSet<NodeName> {
+    pub(crate) fn real_holders(&self, shard: u32) -> BTreeSet<NodeName> {
         let state = self.state.lock();
         let holders =
             state.known.iter().filter(|(_, known)| known.facts.disk.real.contains(&shard));
@@ -161,7 +161,7 @@ impl Heartbeats {
     }
 
     /// Returns the view as it was last renewed. Unlike [`MembershipApi::peers`], this needs no node's clock.
-    pub fn last_peers(&self) -> Arc<PeersView> {
+    pub(crate) fn last_peers(&self) -> Arc<PeersView> {
         Arc::clone(&self.state.lock().view)
     }
 

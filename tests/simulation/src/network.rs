@@ -16,13 +16,13 @@ const PORT: u16 = 8081;
 const MAX_PACKET: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
-pub struct Packet {
+pub(crate) struct Packet {
     pub to: usize,
     pub bytes: Bytes,
 }
 
 /// A node's connection to the network, which survives its crashes.
-pub struct Link {
+pub(crate) struct Link {
     outgoing: UnboundedSender<Packet>,
     /// `None` while the node is down.
     incoming: Mutex<Option<UnboundedSender<Bytes>>>,
@@ -31,19 +31,19 @@ pub struct Link {
 }
 
 impl Link {
-    pub fn send(&self, packet: Packet) {
+    pub(crate) fn send(&self, packet: Packet) {
         // The receiver exists until the simulation ends.
         let _ = self.outgoing.send(packet);
     }
 
     /// Starts to receive packets, in place of the previous receiver.
-    pub fn listen(&self) -> UnboundedReceiver<Bytes> {
+    pub(crate) fn listen(&self) -> UnboundedReceiver<Bytes> {
         let (sender, receiver) = unbounded_channel();
         *self.incoming.lock() = Some(sender);
         receiver
     }
 
-    pub fn unplug(&self) {
+    pub(crate) fn unplug(&self) {
         *self.incoming.lock() = None;
     }
 
@@ -55,11 +55,11 @@ impl Link {
 }
 
 /// Returns a node's host name in turmoil, which is also its name in the cluster.
-pub fn host_name(number: usize) -> String {
+pub(crate) fn host_name(number: usize) -> String {
     format!("node-{number}")
 }
 
-pub fn connect(simulation: &mut turmoil::Sim<'_>, nodes: usize) -> Vec<Arc<Link>> {
+pub(crate) fn connect(simulation: &mut turmoil::Sim<'_>, nodes: usize) -> Vec<Arc<Link>> {
     let mut links = Vec::new();
     for number in 0..nodes {
         let (outgoing, packets) = unbounded_channel();

@@ -38,9 +38,9 @@ use crate::network::{Link, host_name};
 use crate::shutdown::{self, Shutdown, ShutdownPhase};
 use crate::store::Store;
 
-pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
+pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Number of documents on a page.
-pub const PAGE: usize = 2;
+pub(crate) const PAGE: usize = 2;
 const INDEX_INTERVAL: Duration = Duration::from_millis(300);
 const FORWARD_DEADLINE: Duration = Duration::from_secs(3);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
@@ -50,14 +50,14 @@ const QUORUM_LOST: u64 = 5_000;
 const RETRY: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
-pub struct Size {
+pub(crate) struct Size {
     pub nodes: usize,
     pub shards: u32,
     /// Number of nodes that hold each shard, owner included.
     pub copies: usize,
 }
 
-pub struct Setup {
+pub(crate) struct Setup {
     pub number: usize,
     /// Grows with each start.
     pub generation: u64,
@@ -80,14 +80,14 @@ pub struct Setup {
 }
 
 #[derive(Clone, Debug)]
-pub struct KnownClaim {
+pub(crate) struct KnownClaim {
     pub token: u64,
     /// `None` before the node has joined the cluster.
     pub claim: Option<ClusterClaim>,
 }
 
 #[derive(Clone)]
-pub struct RunningNode {
+pub(crate) struct RunningNode {
     pub consensus: Arc<Consensus>,
     pub router: Arc<Router>,
     pub host: Arc<Host>,
@@ -101,7 +101,7 @@ pub struct RunningNode {
 impl RunningNode {
     /// Returns whether the node would report the cluster as green, like `node::cluster::status`. The real code counts
     /// the copies.
-    pub fn is_green(&self, size: Size) -> bool {
+    pub(crate) fn is_green(&self, size: Size) -> bool {
         let (map, peers) = (self.router.map(), self.heartbeats.last_peers());
         let holdings = self.heartbeats.holdings();
         let is_running = |name: &NodeName| peers.get(name).is_some_and(|peer| !peer.gone());
@@ -179,7 +179,7 @@ fn name_of(number: usize) -> NodeName {
 }
 
 /// Runs a node until it crashes or stops. `begun` is set once the node takes part in the cluster.
-pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
+pub(crate) async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
     let Setup { number, generation, size, checker, .. } = &setup;
     let name = name_of(*number);
     let cold = match ColdStorage::over(Arc::clone(&setup.store) as _, "", limits()) {
@@ -409,7 +409,7 @@ async fn work(host: Arc<Host>) {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct ShardRequest {
+pub(crate) struct ShardRequest {
     pub shard: u32,
     /// The document to add; `None` to read.
     pub document: Option<Document>,
@@ -422,7 +422,7 @@ pub struct ShardRequest {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ShardResponse {
+pub(crate) struct ShardResponse {
     /// The epoch under which the shard was served; `None` from a copy.
     pub epoch: Option<u64>,
     pub documents: Vec<Document>,
@@ -430,7 +430,7 @@ pub struct ShardResponse {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Move {
+pub(crate) struct Move {
     pub shard: u32,
     pub to: usize,
 }

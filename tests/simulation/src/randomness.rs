@@ -22,7 +22,7 @@ thread_local! {
 ///
 /// # Errors
 /// When another `getrandom` is in use, so that the numbers do not follow from the seed.
-pub fn seed_this_thread(seed: u64) -> anyhow::Result<()> {
+pub(crate) fn seed_this_thread(seed: u64) -> anyhow::Result<()> {
     let drawn = || {
         STATE.set(Some(seed));
         (uuid::Uuid::new_v4(), uuid::Uuid::new_v4())

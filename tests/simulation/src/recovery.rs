@@ -22,7 +22,7 @@ impl DiskScheduler for NoDelay {
     async fn turn(&self) {}
 }
 
-pub struct Survivor {
+pub(crate) struct Survivor {
     pub node: RaftNode,
     pub disk: Disk,
     pub claim: ClusterClaim,
@@ -34,7 +34,7 @@ pub struct Survivor {
 }
 
 impl Survivor {
-    pub fn recover(self) -> anyhow::Result<Disk> {
+    pub(crate) fn recover(self) -> anyhow::Result<Disk> {
         let Self { node, disk, claim, newest_map, number, epochs, bucket } = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         let made = Disk::default();

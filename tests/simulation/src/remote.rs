@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 #[derive(Clone, Copy, Debug)]
-pub struct LinkQuality {
+pub(crate) struct LinkQuality {
     /// Maximum latency of a request, and of its answer.
     pub latency: Duration,
     /// Requests per thousand that fail immediately.
@@ -26,7 +26,7 @@ pub struct LinkQuality {
 }
 
 impl LinkQuality {
-    pub const HEALTHY: Self = Self {
+    pub(crate) const HEALTHY: Self = Self {
         latency: Duration::from_millis(40),
         refused: 0,
         lost: 0,
@@ -48,16 +48,16 @@ struct Requests {
     in_flight: BTreeMap<(Duration, u64), Request>,
 }
 
-pub struct Remote {
+pub(crate) struct Remote {
     state: Mutex<Requests>,
 }
 
 /// There was an error instead of an answer. The request may have been carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoAnswer;
+pub(crate) struct NoAnswer;
 
 impl Remote {
-    pub fn new(rng: Random) -> Self {
+    pub(crate) fn new(rng: Random) -> Self {
         let state = Requests {
             rng,
             quality: LinkQuality::HEALTHY,
@@ -69,11 +69,11 @@ impl Remote {
         Self { state: Mutex::new(state) }
     }
 
-    pub fn set_quality(&self, quality: LinkQuality) {
+    pub(crate) fn set_quality(&self, quality: LinkQuality) {
         self.state.lock().quality = quality;
     }
 
-    pub fn set_cut(&self, node: usize, is_cut: bool) {
+    pub(crate) fn set_cut(&self, node: usize, is_cut: bool) {
         let mut state = self.state.lock();
         if is_cut {
             state.cut.insert(node);
@@ -82,7 +82,7 @@ impl Remote {
         }
     }
 
-    pub fn arrive(&self, now: Duration) {
+    pub(crate) fn arrive(&self, now: Duration) {
         loop {
             let request = {
                 let mut state = self.state.lock();
@@ -98,7 +98,7 @@ impl Remote {
 
     /// Carries out a request at the remote end. If the request or its answer is lost, this never returns, so callers
     /// need a time limit.
-    pub async fn call<T: Send + 'static>(
+    pub(crate) async fn call<T: Send + 'static>(
         &self,
         node: usize,
         request: impl FnOnce() -> T + Send + 'static,

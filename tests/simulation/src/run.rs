@@ -32,7 +32,7 @@ const LEADERLESS: Duration = Duration::from_secs(4);
 const SHARDS_LOST_AFTER: Duration = HEARTBEAT_TIMEOUT.saturating_add(Duration::from_secs(2));
 
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
-pub const FOREVER: Duration = Duration::from_secs(100_000);
+pub(crate) const FOREVER: Duration = Duration::from_secs(100_000);
 
 #[derive(Clone, Debug)]
 pub struct Report {
@@ -157,7 +157,7 @@ fn inject_all(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 /// Ends all faults, and checks that the cluster settles and stays settled.
-pub fn heal(cluster: &mut Cluster) -> anyhow::Result<()> {
+pub(crate) fn heal(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.checker.log(|| "everything heals".to_owned());
     let deadline = cluster.now + SETTLE_TIMEOUT;
     cluster.clients.stop();
@@ -267,7 +267,7 @@ fn lose_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> 
     heal(cluster)
 }
 
-pub fn return_all(cluster: &mut Cluster) {
+pub(crate) fn return_all(cluster: &mut Cluster) {
     for slot in &mut cluster.slots {
         if let MachineState::Down { until } = &mut slot.machine.state {
             *until = cluster.now;
@@ -485,7 +485,7 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
 
 /// Returns the leader and the other two voters, if all three run and agree on the voters, and a majority has just
 /// confirmed the leader.
-pub fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
+pub(crate) fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
     let nodes = cluster.running_nodes().into_iter();
     let running = nodes.filter(|(number, _)| cluster.slots[*number].machine.is_running());
     let statuses: Vec<(usize, Status)> =

@@ -30,7 +30,7 @@ fn unevenness(placement: &Placement) -> usize {
 }
 
 /// Runs the cluster until `pending` describes nothing more, and reports a problem if that takes too long.
-pub fn wait_until(
+pub(crate) fn wait_until(
     cluster: &mut Cluster,
     when: &str,
     pending: impl Fn(&Cluster) -> Option<String>,
@@ -47,14 +47,14 @@ pub fn wait_until(
     Ok(())
 }
 
-pub fn pass(cluster: &mut Cluster, time: Duration) -> anyhow::Result<()> {
+pub(crate) fn pass(cluster: &mut Cluster, time: Duration) -> anyhow::Result<()> {
     let until = cluster.now + time;
     wait_until(cluster, "later", |cluster| (cluster.now < until).then(String::new))
 }
 
 /// Restarts one node after another, each as soon as the cluster is green. All shards must return to their nodes.
 /// Only the automatic rebalancing, which goes on between the restarts, may move replicas of an uneven first placement.
-pub fn restart_all(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+pub(crate) fn restart_all(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     wait_until(cluster, "after the start", Cluster::not_green)?;
     let before = placement(cluster);
     let (nodes, first) = (cluster.slots.len(), rng.index(cluster.slots.len()));
@@ -77,7 +77,7 @@ pub fn restart_all(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()
 
 /// Cuts all nodes off from the database, and then crashes one. Only its shards may change their owner, because a new
 /// owner can serve a shard only read-only.
-pub fn lose_database(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+pub(crate) fn lose_database(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     cluster.checker.log(|| "the database is lost".to_owned());
     cluster.cut_database(true);
     wait_until(cluster, "without the database", |cluster| {

@@ -16,28 +16,28 @@ const DRAIN_DEADLINE: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-pub enum ShutdownPhase {
+pub(crate) enum ShutdownPhase {
     Draining = 1,
     Left,
     Ended,
 }
 
 #[derive(Default)]
-pub struct Shutdown {
+pub(crate) struct Shutdown {
     asked: Notify,
     stage: AtomicU8,
 }
 
 impl Shutdown {
-    pub fn begin() -> Arc<Self> {
+    pub(crate) fn begin() -> Arc<Self> {
         Arc::default()
     }
 
-    pub fn ask(&self) {
+    pub(crate) fn ask(&self) {
         self.asked.notify_one();
     }
 
-    pub fn is(&self, stage: ShutdownPhase) -> bool {
+    pub(crate) fn is(&self, stage: ShutdownPhase) -> bool {
         self.stage.load(Ordering::Relaxed) >= stage as u8
     }
 
@@ -46,7 +46,7 @@ impl Shutdown {
     }
 }
 
-pub async fn run(process: RunningNode, number: usize, checker: Arc<Checker>) {
+pub(crate) async fn run(process: RunningNode, number: usize, checker: Arc<Checker>) {
     let ending = Arc::clone(&process.ending);
     ending.asked.notified().await;
     ending.set(ShutdownPhase::Draining);

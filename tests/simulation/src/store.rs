@@ -16,10 +16,10 @@ use object_store::{
 use crate::checker::Checker;
 use crate::remote::{NoAnswer, Remote};
 
-pub type Bucket = Arc<InMemory>;
+pub(crate) type Bucket = Arc<InMemory>;
 
 #[derive(Clone)]
-pub struct Store {
+pub(crate) struct Store {
     node: usize,
     bucket: Bucket,
     remote: Arc<Remote>,
@@ -27,7 +27,7 @@ pub struct Store {
 }
 
 impl Store {
-    pub fn new(
+    pub(crate) fn new(
         node: usize,
         bucket: Bucket,
         remote: Arc<Remote>,

@@ -14,5 +14,5 @@ mod traffic;
 pub use self::alerts::{Message, Receiver, unreported, wrong_messages};
 pub use self::forge::Forge;
 pub use self::reads::{Found, Kind, Read, Reading};
-pub use self::repository::{Repository, TAGGED};
+pub use self::repository::Repository;
 pub use self::traffic::{Outcome, Sample, Workload};

@@ -24,7 +24,7 @@ pub(super) const CALL: (&str, u32) = ("main.py", 3);
 /// A tag that is not indexed.
 pub(super) const TAG: &str = "v1";
 /// Number of the commit that has the tag.
-pub const TAGGED: u32 = 1;
+pub(crate) const TAGGED: u32 = 1;
 /// Number of file names that commits rotate through: each commit adds one of these files and deletes another.
 const ROTATING_FILES: u32 = 3;
 

@@ -4,9 +4,8 @@ use std::thread;
 
 use super::{ada, documents, evaluator, repository};
 use crate::action::Action;
-use crate::policy::{
-    MAX_BYTES, MAX_DEPTH, MAX_DOCUMENTS, MAX_POLICIES, PolicyError, PolicyEvaluator, Resource,
-};
+use crate::policy::documents::{MAX_DOCUMENTS, MAX_POLICIES};
+use crate::policy::{MAX_BYTES, MAX_DEPTH, PolicyError, PolicyEvaluator, Resource};
 
 const PERMIT: &str = "permit (principal, action, resource);";
 

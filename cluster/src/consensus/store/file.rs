@@ -40,18 +40,18 @@ pub(super) struct File {
 }
 
 impl File {
-    pub fn new(database: Database, open: Option<Opener>) -> Self {
+    pub(super) fn new(database: Database, open: Option<Opener>) -> Self {
         let state = RwLock::new(FileState::Open(database));
         Self { state, open, is_full: AtomicBool::default(), is_closing: AtomicBool::default() }
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
 
     /// Runs a transaction, and retries it while the disk is full. Blocks the thread. `run` may be called several times;
     /// only the last call has an effect.
-    pub fn run<T>(
+    pub(super) fn run<T>(
         &self,
         run: impl Fn(&Database) -> Result<T, redb::Error>,
     ) -> Result<T, StoreError> {
@@ -73,7 +73,7 @@ impl File {
         }
     }
 
-    pub fn note_write_succeeded(&self) {
+    pub(crate) fn note_write_succeeded(&self) {
         if self.is_full.swap(false, Ordering::Relaxed) {
             tracing::info!("disk space is available again: the Raft log resumes");
         }
@@ -109,12 +109,12 @@ impl File {
     }
 
     /// Makes current and future writes fail instead of waiting for free space.
-    pub fn cancel_waits(&self) {
+    pub(crate) fn cancel_waits(&self) {
         self.is_closing.store(true, Ordering::Release);
     }
 
     /// Closes the file after the current transactions. All later ones fail.
-    pub fn close(&self) {
+    pub(super) fn close(&self) {
         self.cancel_waits();
         *self.state.write() = FileState::Closed;
     }

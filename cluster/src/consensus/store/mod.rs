@@ -102,7 +102,7 @@ pub(crate) struct Store {
 
 impl Store {
     /// Opens the file in a folder, and creates both if necessary.
-    pub fn open(folder: &Path) -> Result<Self, ConsensusError> {
+    pub(crate) fn open(folder: &Path) -> Result<Self, ConsensusError> {
         let file = folder.join(FILE);
         let of_folder = |error| ConsensusError::folder(folder, error);
         fs::create_dir_all(folder).map_err(of_folder)?;
@@ -120,14 +120,17 @@ impl Store {
     }
 
     /// Opens a store in the database of a simulated disk, and creates its tables if necessary.
-    pub fn paced(database: Database, pace: Arc<dyn DiskScheduler>) -> Result<Self, redb::Error> {
+    pub(crate) fn paced(
+        database: Database,
+        pace: Arc<dyn DiskScheduler>,
+    ) -> Result<Self, redb::Error> {
         make_tables(&database)?;
         let file = Arc::new(File::new(database, None));
         Ok(Self { file, committed: Arc::default(), pace: Some(pace) })
     }
 
     /// Opens a store that reopens its database after a write to a full disk has failed.
-    pub fn with_opener(
+    pub(crate) fn with_opener(
         open: impl Fn() -> Result<Database, redb::Error> + Send + Sync + 'static,
     ) -> Result<Self, redb::Error> {
         let database = open()?;
@@ -137,7 +140,7 @@ impl Store {
     }
 
     /// Returns the stored identity. If there is none, stores `new` first.
-    pub async fn identity(&self, new: Identity) -> Result<Identity, StoreError> {
+    pub(crate) async fn identity(&self, new: Identity) -> Result<Identity, StoreError> {
         if let Some(identity) = self.get(IDENTITY).await? {
             return Ok(identity);
         }
@@ -145,33 +148,33 @@ impl Store {
         Ok(new)
     }
 
-    pub async fn known_identity(&self) -> Result<Option<Identity>, StoreError> {
+    pub(crate) async fn known_identity(&self) -> Result<Option<Identity>, StoreError> {
         self.get(IDENTITY).await
     }
 
     /// Stores the incarnation of the Raft group that this node belongs to.
-    pub async fn adopt(&self, incarnation: u32) -> Result<(), StoreError> {
+    pub(crate) async fn adopt(&self, incarnation: u32) -> Result<(), StoreError> {
         match self.known_identity().await? {
             Some(identity) => self.put(IDENTITY, &Identity { incarnation, ..identity }).await,
             None => Ok(()),
         }
     }
 
-    pub fn committed_index(&self) -> Option<u64> {
+    pub(crate) fn committed_index(&self) -> Option<u64> {
         self.committed.load(Ordering::Relaxed).checked_sub(1)
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.file.is_full()
     }
 
     /// Makes writes fail instead of waiting for free space, because a stopping node cannot wait.
-    pub fn cancel_waits(&self) {
+    pub(crate) fn cancel_waits(&self) {
         self.file.cancel_waits();
     }
 
     /// Closes the file after the current transactions. All later ones fail.
-    pub async fn close(&self) {
+    pub(crate) async fn close(&self) {
         let file = self.file.clone();
         let closing = move || file.close();
         if self.pace.is_some() {

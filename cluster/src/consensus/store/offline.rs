@@ -28,7 +28,7 @@ pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, Cons
 }
 
 impl Store {
-    pub async fn open_blocking(folder: &Path) -> Result<Self, ConsensusError> {
+    pub(crate) async fn open_blocking(folder: &Path) -> Result<Self, ConsensusError> {
         let folder = folder.to_owned();
         let opened = tokio::task::spawn_blocking(move || Self::open(&folder)).await;
         opened.map_err(ConsensusError::stopped)?
@@ -36,7 +36,7 @@ impl Store {
 
     /// Replaces the folder's file with one that only has a snapshot, and keeps the old file under another name. After a
     /// crash, the folder has either the old or the new file.
-    pub async fn replace(
+    pub(crate) async fn replace(
         folder: &Path,
         identity: Identity,
         meta: &SnapshotMeta,
@@ -63,7 +63,7 @@ impl Store {
     }
 
     /// Writes a snapshot to an empty file.
-    pub async fn write_new(
+    pub(crate) async fn write_new(
         &self,
         identity: Identity,
         meta: &SnapshotMeta,

@@ -59,7 +59,7 @@ pub(crate) struct Builder {
 }
 
 impl StateMachine {
-    pub async fn open(store: Store, cluster: Uuid, shards: u32) -> Result<Self, StoreError> {
+    pub(crate) async fn open(store: Store, cluster: Uuid, shards: u32) -> Result<Self, StoreError> {
         let empty = Arc::new(ShardMap::new(cluster, shards));
         let published =
             PublishedMap { created: watch::Sender::new(false), map: watch::Sender::new(empty) };
@@ -72,7 +72,7 @@ impl StateMachine {
         Ok(machine)
     }
 
-    pub fn into_parts(self) -> (Option<LogId>, Membership, Option<Arc<ShardMap>>) {
+    pub(crate) fn into_parts(self) -> (Option<LogId>, Membership, Option<Arc<ShardMap>>) {
         let AppliedState { applied, membership, map } = self.state;
         (applied, membership, map)
     }

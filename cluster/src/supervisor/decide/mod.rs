@@ -68,7 +68,7 @@ pub fn decide(situation: &Situation) -> Vec<Action> {
 }
 
 /// Returns the input for placement in this situation, for a rebalance on request.
-pub fn placement_input(situation: &Situation) -> placement::Input {
+pub(crate) fn placement_input(situation: &Situation) -> placement::Input {
     ownership::input(situation, ownership::nodes(situation))
 }
 

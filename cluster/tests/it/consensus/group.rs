@@ -19,20 +19,20 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-pub const CLUSTER: Uuid = Uuid::from_u128(0x0c0ffee0_0000_4000_8000_000000000001);
-pub const SHARDS: u32 = 8;
+pub(super) const CLUSTER: Uuid = Uuid::from_u128(0x0c0ffee0_0000_4000_8000_000000000001);
+pub(super) const SHARDS: u32 = 8;
 /// Longer than any wait of a passing test, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(90);
 
-pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
+pub(super) async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("{what}: not within {PATIENCE:?}"))
 }
 
 /// Decides whether a message from one address to another is lost.
-pub type Loss = Box<dyn Fn(&str, &str, &[u8]) -> bool + Send>;
+pub(super) type Loss = Box<dyn Fn(&str, &str, &[u8]) -> bool + Send>;
 
 #[derive(Default)]
-pub struct FakeNetwork {
+pub(super) struct FakeNetwork {
     listeners: Mutex<BTreeMap<String, Arc<Consensus>>>,
     cut: Mutex<BTreeSet<(String, String)>>,
     pub loss: Mutex<Option<Loss>>,
@@ -79,7 +79,7 @@ impl RaftTransport for FakeTransport {
     }
 }
 
-pub struct Group {
+pub(super) struct Group {
     pub net: Arc<FakeNetwork>,
     nodes: Mutex<BTreeMap<usize, Arc<Consensus>>>,
     folders: TempDir,
@@ -91,7 +91,7 @@ pub struct Group {
     pub incarnation: AtomicU32,
 }
 
-pub fn name(number: usize) -> NodeName {
+pub(super) fn name(number: usize) -> NodeName {
     format!("node-{number}").parse().unwrap()
 }
 
@@ -99,21 +99,21 @@ fn address(number: usize) -> String {
     format!("node-{number}:1")
 }
 
-pub fn node(number: usize) -> RaftNode {
+pub(super) fn node(number: usize) -> RaftNode {
     RaftNode { name: name(number), address: address(number) }
 }
 
 /// Returns a command that always changes something.
-pub fn join(node: usize, capacity: u32) -> Command {
+pub(super) fn join(node: usize, capacity: u32) -> Command {
     Command::Join { node: name(node), zone: None, capacity }
 }
 
-pub fn capacity(map: &ShardMap, node: usize) -> Option<u32> {
+pub(super) fn capacity(map: &ShardMap, node: usize) -> Option<u32> {
     map.members().get(&name(node)).map(|member| member.capacity)
 }
 
 impl Group {
-    pub fn new(shards: u32) -> Self {
+    pub(super) fn new(shards: u32) -> Self {
         Self {
             net: Arc::default(),
             nodes: Mutex::default(),
@@ -126,11 +126,11 @@ impl Group {
     }
 
     /// Returns a group with this many voters, which the first node created.
-    pub async fn of(voters: usize) -> Self {
+    pub(super) async fn of(voters: usize) -> Self {
         Self::with_shards(voters, SHARDS).await
     }
 
-    pub async fn with_shards(voters: usize, shards: u32) -> Self {
+    pub(super) async fn with_shards(voters: usize, shards: u32) -> Self {
         let group = Self::new(shards);
         group.open(0).await;
         with_timeout("initialisation", group.node(0).initialize()).await.unwrap();
@@ -141,12 +141,12 @@ impl Group {
         group
     }
 
-    pub fn folder(&self, number: usize) -> PathBuf {
+    pub(super) fn folder(&self, number: usize) -> PathBuf {
         let disk = self.disks.lock().unwrap().get(&number).copied().unwrap_or_default();
         self.folders.path().join(format!("{number}-{disk}")).join("raft")
     }
 
-    pub fn config(&self, number: usize) -> ConsensusConfig {
+    pub(super) fn config(&self, number: usize) -> ConsensusConfig {
         let (folder, millis) = (self.folder(number), Duration::from_millis);
         ConsensusConfig {
             incarnation: self.incarnation.load(Ordering::Relaxed),
@@ -157,12 +157,15 @@ impl Group {
         }
     }
 
-    pub async fn try_open(&self, config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
+    pub(super) async fn try_open(
+        &self,
+        config: ConsensusConfig,
+    ) -> Result<Consensus, ConsensusError> {
         let wire = FakeTransport { net: self.net.clone(), from: config.address.clone() };
         Consensus::open(config, Arc::new(wire)).await
     }
 
-    pub async fn open(&self, number: usize) {
+    pub(super) async fn open(&self, number: usize) {
         let opened = with_timeout("opening", self.try_open(self.config(number))).await.unwrap();
         let opened = Arc::new(opened);
         let (mut status, changed) = (opened.watch_status(), self.changed.clone());
@@ -176,14 +179,14 @@ impl Group {
     }
 
     /// Stops a node, but keeps its disk.
-    pub async fn stop(&self, number: usize) {
+    pub(super) async fn stop(&self, number: usize) {
         self.net.listeners.lock().unwrap().remove(&address(number));
         let node = self.nodes.lock().unwrap().remove(&number).unwrap();
         with_timeout("shutdown", node.shutdown()).await;
     }
 
     /// Restarts a node, and checks that it still has the map and term that it had shown.
-    pub async fn restart(&self, number: usize) {
+    pub(super) async fn restart(&self, number: usize) {
         let node = self.node(number);
         self.stop(number).await;
         let (map, status) = (node.map(), node.status());
@@ -194,45 +197,45 @@ impl Group {
         assert!(again.status().term >= status.term, "an older term");
     }
 
-    pub fn lose_disk(&self, number: usize) {
+    pub(super) fn lose_disk(&self, number: usize) {
         assert!(!self.numbers().contains(&number));
         *self.disks.lock().unwrap().entry(number).or_default() += 1;
     }
 
-    pub fn cut(&self, one: &[usize], other: &[usize]) {
+    pub(super) fn cut(&self, one: &[usize], other: &[usize]) {
         self.cut_from(one, other);
         self.cut_from(other, one);
     }
 
-    pub fn cut_from(&self, from: &[usize], to: &[usize]) {
+    pub(super) fn cut_from(&self, from: &[usize], to: &[usize]) {
         let mut cut = self.net.cut.lock().unwrap();
         for (from, to) in from.iter().flat_map(|from| to.iter().map(move |to| (from, to))) {
             cut.insert((address(*from), address(*to)));
         }
     }
 
-    pub fn heal(&self) {
+    pub(super) fn heal(&self) {
         self.net.cut.lock().unwrap().clear();
     }
 
-    pub fn node(&self, number: usize) -> Arc<Consensus> {
+    pub(super) fn node(&self, number: usize) -> Arc<Consensus> {
         self.nodes.lock().unwrap()[&number].clone()
     }
 
-    pub fn id(&self, number: usize) -> RaftId {
+    pub(super) fn id(&self, number: usize) -> RaftId {
         self.node(number).raft_id()
     }
 
-    pub fn numbers(&self) -> Vec<usize> {
+    pub(super) fn numbers(&self) -> Vec<usize> {
         self.nodes.lock().unwrap().keys().copied().collect()
     }
 
     /// Waits for a leader that a quorum has confirmed.
-    pub async fn leader(&self) -> usize {
+    pub(super) async fn leader(&self) -> usize {
         self.leader_among(|_| true).await
     }
 
-    pub async fn leader_among(&self, wanted: impl Fn(usize) -> bool) -> usize {
+    pub(super) async fn leader_among(&self, wanted: impl Fn(usize) -> bool) -> usize {
         let mut changed = self.changed.subscribe();
         let found = async {
             loop {
@@ -251,7 +254,7 @@ impl Group {
     }
 
     /// Repeats an operation on the current leader until it succeeds.
-    pub async fn lead<T, F: Future<Output = Result<T, ProposeError>>>(
+    pub(super) async fn lead<T, F: Future<Output = Result<T, ProposeError>>>(
         &self,
         what: impl Fn(Arc<Consensus>) -> F,
     ) -> T {
@@ -278,7 +281,7 @@ impl Group {
         with_timeout("what the leader was asked for", done).await
     }
 
-    pub async fn propose(&self, command: Command) -> Outcome {
+    pub(super) async fn propose(&self, command: Command) -> Outcome {
         self.lead(|leader| {
             let command = command.clone();
             async move { leader.propose(command).await }
@@ -286,7 +289,7 @@ impl Group {
         .await
     }
 
-    pub async fn add_learner(&self, number: usize) {
+    pub(super) async fn add_learner(&self, number: usize) {
         let (id, at) = (self.id(number), node(number));
         self.lead(|leader| {
             let at = at.clone();
@@ -295,12 +298,12 @@ impl Group {
         .await;
     }
 
-    pub async fn add_voter(&self, number: usize) {
+    pub(super) async fn add_voter(&self, number: usize) {
         self.add_learner(number).await;
         self.change_voters(&[self.id(number)], &[]).await;
     }
 
-    pub async fn change_voters(&self, add: &[RaftId], remove: &[RaftId]) {
+    pub(super) async fn change_voters(&self, add: &[RaftId], remove: &[RaftId]) {
         let ids = |ids: &[RaftId]| ids.iter().copied().collect::<BTreeSet<_>>();
         let (add, remove) = (ids(add), ids(remove));
         self.lead(|leader| {
@@ -310,12 +313,12 @@ impl Group {
         .await;
     }
 
-    pub async fn remove(&self, id: RaftId) {
+    pub(super) async fn remove(&self, id: RaftId) {
         self.lead(|leader| async move { leader.remove(id).await }).await;
     }
 
     /// Returns a node's status once it meets a condition.
-    pub async fn status(&self, number: usize, what: impl Fn(&Status) -> bool) -> Status {
+    pub(super) async fn status(&self, number: usize, what: impl Fn(&Status) -> bool) -> Status {
         let mut statuses = self.node(number).watch_status();
         with_timeout(
             &format!("the status on node {number}"),
@@ -326,7 +329,7 @@ impl Group {
         .clone()
     }
 
-    pub async fn wait_for_map(
+    pub(super) async fn wait_for_map(
         &self,
         number: usize,
         what: impl Fn(&ShardMap) -> bool,
@@ -339,7 +342,7 @@ impl Group {
     }
 
     /// Waits until all running nodes have the same map, and returns it.
-    pub async fn same_map(&self) -> Arc<ShardMap> {
+    pub(super) async fn same_map(&self) -> Arc<ShardMap> {
         let leader = self.leader().await;
         let map = self.node(leader).map();
         for number in self.numbers() {

@@ -19,13 +19,13 @@ use async_trait::async_trait;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-pub const CLUSTER: Uuid = Uuid::from_u128(3);
+pub(super) const CLUSTER: Uuid = Uuid::from_u128(3);
 
-pub fn name(number: u64) -> NodeName {
+pub(super) fn name(number: u64) -> NodeName {
     format!("node-{number}").parse().unwrap()
 }
 
-pub fn peer(number: u64) -> PeerView {
+pub(super) fn peer(number: u64) -> PeerView {
     PeerView {
         generation: 1,
         grpc: format!("127.0.0.1:{}", 7_000 + number),
@@ -46,7 +46,7 @@ pub fn peer(number: u64) -> PeerView {
 }
 
 /// The shared state of the cluster: the map, the gossip and the Raft group.
-pub struct Fake {
+pub(super) struct Fake {
     pub map: watch::Sender<Arc<ShardMap>>,
     pub peers: Mutex<Arc<PeersView>>,
     pub holdings: Mutex<HoldingsView>,
@@ -72,7 +72,7 @@ pub struct Fake {
 
 impl Fake {
     /// Returns a cluster in which all nodes are members, and node 0 is this node and leads.
-    pub fn new(nodes: u64, shards: u32) -> Arc<Self> {
+    pub(super) fn new(nodes: u64, shards: u32) -> Arc<Self> {
         let mut map = ShardMap::new(CLUSTER, shards);
         for number in 0..nodes {
             map.apply(Command::Join { node: name(number), zone: None, capacity: 100 });
@@ -101,14 +101,14 @@ impl Fake {
     }
 
     /// Returns a cluster in which node 1 leads.
-    pub fn with_other_leader(nodes: u64, shards: u32) -> Arc<Self> {
+    pub(super) fn with_other_leader(nodes: u64, shards: u32) -> Arc<Self> {
         let fake = Self::new(nodes, shards);
         fake.raft.lock().unwrap().leads = false;
         *fake.leader.lock().unwrap() = Some(name(1));
         fake
     }
 
-    pub fn parts(self: &Arc<Self>, host: Arc<dyn ShardHost>) -> SupervisorParts {
+    pub(super) fn parts(self: &Arc<Self>, host: Arc<dyn ShardHost>) -> SupervisorParts {
         let shards = u32::try_from(self.map.borrow().shards().len()).unwrap();
         let router = Router::new(name(0), CLUSTER, shards, self.clone(), self.clone());
         SupervisorParts {
@@ -120,7 +120,7 @@ impl Fake {
         }
     }
 
-    pub fn apply(&self, command: Command) -> Outcome {
+    pub(super) fn apply(&self, command: Command) -> Outcome {
         let mut outcome = Vec::new();
         self.map.send_modify(|map| {
             let mut changed = ShardMap::clone(map);
@@ -139,14 +139,14 @@ impl Fake {
         }
     }
 
-    pub fn assign(&self, shard: u32, owner: u64) {
+    pub(super) fn assign(&self, shard: u32, owner: u64) {
         let shard = ShardId(shard);
         let seen = self.map.borrow().shard(shard).unwrap().epoch;
         let assignment = Assignment { shard, seen, owner: name(owner), replicas: Vec::new() };
         assert_eq!(self.apply(Command::Assign { assignments: vec![assignment] }), [Ok(())]);
     }
 
-    pub fn see(&self, number: u64, change: impl FnOnce(&mut PeerView)) {
+    pub(super) fn see(&self, number: u64, change: impl FnOnce(&mut PeerView)) {
         let mut peers = self.peers.lock().unwrap();
         let mut changed = PeersView::clone(&peers);
         change(changed.entry(name(number)).or_insert_with(|| peer(number)));

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use tokio::sync::watch;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub(super) enum Event {
     Activated(ShardId, Epoch),
     Copied(ShardId, Epoch),
     HandedOver(ShardId),
@@ -17,7 +17,7 @@ pub enum Event {
 }
 
 #[derive(Default)]
-pub struct FakeColdStorage {
+pub(super) struct FakeColdStorage {
     shards: Mutex<BTreeMap<ShardId, Stored>>,
     events: Mutex<Vec<(NodeName, Event)>>,
 }
@@ -29,11 +29,11 @@ struct Stored {
 }
 
 impl FakeColdStorage {
-    pub fn events(&self) -> Vec<(NodeName, Event)> {
+    pub(super) fn events(&self) -> Vec<(NodeName, Event)> {
         self.events.lock().unwrap().clone()
     }
 
-    pub fn of(&self, shard: ShardId) -> Vec<(NodeName, Event)> {
+    pub(super) fn of(&self, shard: ShardId) -> Vec<(NodeName, Event)> {
         let is_of = |event: &Event| match event {
             Event::Activated(number, _)
             | Event::Copied(number, _)
@@ -44,7 +44,7 @@ impl FakeColdStorage {
     }
 }
 
-pub struct Host {
+pub(super) struct Host {
     name: NodeName,
     cold: Arc<FakeColdStorage>,
     held: Mutex<BTreeMap<ShardId, Open>>,
@@ -67,7 +67,7 @@ struct Open {
 }
 
 impl Host {
-    pub fn new(name: NodeName, cold: &Arc<FakeColdStorage>) -> Self {
+    pub(super) fn new(name: NodeName, cold: &Arc<FakeColdStorage>) -> Self {
         Self {
             name,
             cold: Arc::clone(cold),
@@ -82,67 +82,67 @@ impl Host {
     }
 
     /// Makes the host keep replicas, and serve a handed-over shard until it is released.
-    pub fn with_replicas(mut self) -> Self {
+    pub(super) fn with_replicas(mut self) -> Self {
         self.has_replicas = true;
         self
     }
 
     /// Makes the host hold a shard from the start of its activation, which a release interrupts.
-    pub fn searching_while_restoring(mut self) -> Self {
+    pub(super) fn searching_while_restoring(mut self) -> Self {
         self.searches_while_restoring = true;
         self
     }
 
-    pub fn with_endless_uploads(mut self) -> Self {
+    pub(super) fn with_endless_uploads(mut self) -> Self {
         self.endless_uploads = Some(watch::Sender::default());
         self
     }
 
-    pub fn uploading(&self) -> usize {
+    pub(super) fn uploading(&self) -> usize {
         self.endless_uploads.as_ref().map_or(0, |uploads| uploads.borrow().len())
     }
 
-    pub fn set_gate(&self, is_open: bool) {
+    pub(super) fn set_gate(&self, is_open: bool) {
         self.gate.send_replace(is_open);
     }
 
-    pub fn fail(&self, times: u32) {
+    pub(super) fn fail(&self, times: u32) {
         *self.failures.lock().unwrap() = times;
     }
 
-    pub fn failures_left(&self) -> u32 {
+    pub(super) fn failures_left(&self) -> u32 {
         *self.failures.lock().unwrap()
     }
 
-    pub fn most_at_once(&self) -> usize {
+    pub(super) fn most_at_once(&self) -> usize {
         self.at_once.lock().unwrap().1
     }
 
-    pub fn copies(&self) -> BTreeMap<ShardId, Epoch> {
+    pub(super) fn copies(&self) -> BTreeMap<ShardId, Epoch> {
         let held = self.held.lock().unwrap();
         let copies = held.iter().filter(|(_, open)| open.state == HostedState::Replica);
         copies.map(|(shard, open)| (*shard, open.epoch)).collect()
     }
 
-    pub fn serving(&self) -> BTreeMap<ShardId, Epoch> {
+    pub(super) fn serving(&self) -> BTreeMap<ShardId, Epoch> {
         let held = self.held.lock().unwrap();
         let serving = held.iter().filter(|(_, open)| open.state == HostedState::Serving);
         serving.map(|(shard, open)| (*shard, open.epoch)).collect()
     }
 
     /// Changes a shard, like a sync of a repository.
-    pub fn write(&self, shard: ShardId) {
+    pub(super) fn write(&self, shard: ShardId) {
         let mut held = self.held.lock().unwrap();
         let open = held.get_mut(&shard).unwrap();
         assert_eq!(open.state, HostedState::Serving);
         open.writes += 1;
     }
 
-    pub fn writes(&self, shard: ShardId) -> Option<u64> {
+    pub(super) fn writes(&self, shard: ShardId) -> Option<u64> {
         self.held.lock().unwrap().get(&shard).map(|open| open.writes)
     }
 
-    pub fn lose(&self, shard: ShardId) {
+    pub(super) fn lose(&self, shard: ShardId) {
         self.held.lock().unwrap().get_mut(&shard).unwrap().state = HostedState::Failed;
     }
 

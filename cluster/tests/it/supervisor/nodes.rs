@@ -38,13 +38,13 @@ use uuid::Uuid;
 use super::host::{FakeColdStorage, Host};
 use crate::uploads::NoUploads;
 
-pub const CLUSTER: Uuid = Uuid::from_u128(0x5e1f);
-pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CLUSTER: Uuid = Uuid::from_u128(0x5e1f);
+pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Far longer than any wait of a passing test.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The node's gRPC service without searches.
-pub struct Service(pub ControlService);
+pub(super) struct Service(pub ControlService);
 
 #[tonic::async_trait]
 impl NodeService for Service {
@@ -99,7 +99,7 @@ impl NodeService for Service {
     }
 }
 
-pub struct Node {
+pub(super) struct Node {
     pub name: NodeName,
     pub consensus: Arc<Consensus>,
     pub membership: Arc<Membership>,
@@ -112,7 +112,7 @@ pub struct Node {
     stop: CancellationToken,
 }
 
-pub struct Nodes {
+pub(super) struct Nodes {
     folder: TempDir,
     pub cold: Arc<FakeColdStorage>,
     pub nodes: BTreeMap<usize, Node>,
@@ -124,7 +124,7 @@ pub struct Nodes {
     pub reports_holdings: bool,
 }
 
-pub fn name(number: usize) -> NodeName {
+pub(super) fn name(number: usize) -> NodeName {
     format!("node-{number}").parse().unwrap()
 }
 
@@ -132,12 +132,12 @@ fn loopback() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, 0).into()
 }
 
-pub fn keys() -> ClusterKeys {
+pub(super) fn keys() -> ClusterKeys {
     ClusterKeys { current: ClusterKey::new(&[7; 32]).unwrap(), other: None }
 }
 
 impl Nodes {
-    pub fn new(shards: u32) -> Self {
+    pub(super) fn new(shards: u32) -> Self {
         let rules = Rules {
             heartbeat_timeout: HEARTBEAT_TIMEOUT,
             settle: Duration::from_millis(500),
@@ -158,7 +158,7 @@ impl Nodes {
     }
 
     /// Starts nodes and waits until every shard is served.
-    pub async fn settled(nodes: usize, shards: u32) -> Self {
+    pub(super) async fn settled(nodes: usize, shards: u32) -> Self {
         let mut all = Self::new(shards);
         all.rules.expected_nodes = nodes;
         for number in 0..nodes {
@@ -169,7 +169,7 @@ impl Nodes {
     }
 
     /// Starts a node. The first one claims the cluster.
-    pub async fn start(&mut self, number: usize) {
+    pub(super) async fn start(&mut self, number: usize) {
         self.generation += 1;
         let listener = TcpListener::bind(loopback()).await.unwrap();
         let grpc = listener.local_addr().unwrap().to_string();
@@ -266,7 +266,7 @@ impl Nodes {
     }
 
     /// Stops a node in order, like SIGTERM.
-    pub async fn stop(&mut self, number: usize) {
+    pub(super) async fn stop(&mut self, number: usize) {
         self.update_facts(number, |facts| facts.draining = true).await;
         let node = self.node(number);
         let drained = node.supervisor.as_ref().unwrap().drain(PATIENCE).await;
@@ -277,7 +277,7 @@ impl Nodes {
     }
 
     /// Stops a node abruptly, like SIGKILL.
-    pub async fn kill(&mut self, number: usize) {
+    pub(super) async fn kill(&mut self, number: usize) {
         let node = self.nodes.remove(&number).unwrap();
         node.stop.cancel();
         node.tasks.iter().for_each(AbortHandle::abort);
@@ -286,16 +286,16 @@ impl Nodes {
         consensus.shutdown().await;
     }
 
-    pub fn lose_disk(&self, number: usize) {
+    pub(super) fn lose_disk(&self, number: usize) {
         std::fs::remove_dir_all(self.folder.path().join(number.to_string())).unwrap();
     }
 
-    pub fn node(&self, number: usize) -> &Node {
+    pub(super) fn node(&self, number: usize) -> &Node {
         &self.nodes[&number]
     }
 
     /// Returns the node that believes it leads and has recently been confirmed.
-    pub fn leader(&self) -> Option<usize> {
+    pub(super) fn leader(&self) -> Option<usize> {
         let mut leaders = self.nodes.iter().filter(|(_, node)| {
             let status = node.consensus.status();
             status.is_leader() && status.quorum_ack_millis.is_none_or(|millis| millis < 1_000)
@@ -305,7 +305,7 @@ impl Nodes {
 
     /// Returns whether this many nodes vote and all of them know it. While the group grows from two voters to three,
     /// the loss of one of the two would be the loss of a majority.
-    pub fn vote(&self, voters: usize) -> bool {
+    pub(super) fn vote(&self, voters: usize) -> bool {
         let knows = |number: &usize| {
             let status = self.node(*number).consensus.status();
             status.voters.len() == voters && !status.changing
@@ -313,7 +313,7 @@ impl Nodes {
         self.voters().len() == voters && self.voters().iter().all(knows)
     }
 
-    pub fn voters(&self) -> Vec<usize> {
+    pub(super) fn voters(&self) -> Vec<usize> {
         let voters = self.nodes.iter().filter(|(_, node)| {
             let status = node.consensus.status();
             status.voters.contains_key(&status.raft_id)
@@ -321,14 +321,14 @@ impl Nodes {
         voters.map(|(number, _)| *number).collect()
     }
 
-    pub fn map(&self) -> Arc<ShardMap> {
+    pub(super) fn map(&self) -> Arc<ShardMap> {
         let maps = self.nodes.values().map(|node| node.router.map());
         maps.max_by_key(|map| map.version()).unwrap()
     }
 
     /// Returns whether every shard is served by its owner only, under its epoch, every replica has its copy, and all
     /// nodes know this.
-    pub fn all_served(&self) -> bool {
+    pub(super) fn all_served(&self) -> bool {
         let map = self.map();
         let shards = (0u32..).map(ShardId).zip(map.shards());
         let owned = |name: &NodeName| -> BTreeMap<ShardId, Epoch> {
@@ -352,7 +352,7 @@ impl Nodes {
     }
 
     /// Returns whether all nodes vote, and have heard that every shard has its copies and is back with its owner.
-    pub fn is_green(&self) -> bool {
+    pub(super) fn is_green(&self) -> bool {
         let map = self.map();
         let has_all_copies = |node: &Node| {
             let (holdings, peers) = (node.membership.holdings(), node.membership.peers());
@@ -366,14 +366,14 @@ impl Nodes {
         self.vote(self.nodes.len()) && self.all_served() && self.nodes.values().all(has_all_copies)
     }
 
-    pub fn owned(&self, number: usize) -> Vec<ShardId> {
+    pub(super) fn owned(&self, number: usize) -> Vec<ShardId> {
         let map = self.map();
         let shards = (0u32..).map(ShardId).zip(map.shards());
         let mine = shards.filter(|(_, shard)| shard.owner == Some(name(number)));
         mine.map(|(number, _)| number).collect()
     }
 
-    pub async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
+    pub(super) async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let waited = timeout(PATIENCE, async {
             while !condition(self) {
                 sleep(Duration::from_millis(20)).await;
@@ -389,12 +389,12 @@ impl Nodes {
         }
     }
 
-    pub async fn update_facts(&self, number: usize, change: impl FnOnce(&mut Facts)) {
+    pub(super) async fn update_facts(&self, number: usize, change: impl FnOnce(&mut Facts)) {
         self.node(number).facts.send_modify(change);
     }
 }
 
-pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
+pub(super) async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("not within {PATIENCE:?}: {what}"))
 }
 

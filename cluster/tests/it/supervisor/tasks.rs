@@ -15,18 +15,18 @@ use tokio::time::{Instant, sleep};
 use super::fakes::{Fake, name};
 use super::host::{Event, FakeColdStorage, Host};
 
-pub struct Node {
+pub(super) struct Node {
     pub fake: Arc<Fake>,
     pub host: Arc<Host>,
     cold: Arc<FakeColdStorage>,
     pub supervisor: Supervisor,
 }
 
-pub fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
+pub(super) fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
     start_with(fake, host, Rules::default())
 }
 
-pub fn start_with(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host, rules: Rules) -> Node {
+pub(super) fn start_with(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host, rules: Rules) -> Node {
     let cold = Arc::new(FakeColdStorage::default());
     let host = Arc::new(host(Host::new(name(0), &cold)));
     let config = SupervisorConfig { rules, activations_at_once: 2, ..SupervisorConfig::default() };
@@ -36,7 +36,7 @@ pub fn start_with(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host, rules: Rules
 
 impl Node {
     /// Waits until a condition is true. The clock jumps from one timer to the next.
-    pub async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
+    pub(super) async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let since = Instant::now();
         while !condition(self) {
             assert!(since.elapsed() < Duration::from_secs(600), "{what}: {:?}", self.cold.events());
@@ -44,12 +44,12 @@ impl Node {
         }
     }
 
-    pub fn serves(&self, expected: &[(u32, u64)]) -> bool {
+    pub(super) fn serves(&self, expected: &[(u32, u64)]) -> bool {
         let expected = expected.iter().map(|(shard, epoch)| (ShardId(*shard), Epoch(*epoch)));
         self.host.serving() == expected.collect::<BTreeMap<_, _>>()
     }
 
-    pub fn events(&self) -> Vec<Event> {
+    pub(super) fn events(&self) -> Vec<Event> {
         self.cold.events().into_iter().map(|(_, event)| event).collect()
     }
 }

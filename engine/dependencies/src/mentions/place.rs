@@ -41,7 +41,7 @@ fn token(text: &str) -> &str {
 }
 
 impl Place {
-    pub fn new(content: &[u8], name: Range<usize>) -> Self {
+    pub(super) fn new(content: &[u8], name: Range<usize>) -> Self {
         let text = |range: Range<usize>| String::from_utf8_lossy(&content[range]).into_owned();
         let mut above = text(name.start.saturating_sub(CONTEXT_BYTES)..name.start);
         let start = without_mark(above.rsplit(['\n', '\r']).next().unwrap_or_default()).to_owned();
@@ -59,7 +59,7 @@ impl Place {
         self.below.split(['\n', '\r']).next().unwrap_or_default()
     }
 
-    pub fn excerpt(&self) -> String {
+    pub(super) fn excerpt(&self) -> String {
         let skipped = self.start.chars().count().saturating_sub(SHOWN_CHARS);
         let start = self.start.chars().skip(skipped).chain(self.name.chars());
         let text = String::from_iter(start.chain(self.rest_of_line().chars().take(SHOWN_CHARS)));
@@ -80,7 +80,7 @@ impl Place {
     }
 
     /// The version that follows the name in the ecosystem's own notation.
-    pub fn stated_version(&self, ecosystem: Ecosystem) -> Option<Version> {
+    pub(crate) fn stated_version(&self, ecosystem: Ecosystem) -> Option<Version> {
         let after = self.after(ecosystem);
         let is_version = |text: &&str| starts_with_digit(text) || text.starts_with(['$', '{', '%']);
         let text = match ecosystem {
@@ -122,12 +122,12 @@ impl Place {
     }
 
     /// Whether the name asks for the newest version, as it would without any.
-    pub fn is_latest(&self, ecosystem: Ecosystem) -> bool {
+    pub(crate) fn is_latest(&self, ecosystem: Ecosystem) -> bool {
         ecosystem != Actions && token(self.after(ecosystem)) == "@latest"
     }
 
     /// Returns [`Version::Unknown`] if a version in another notation may belong to the name.
-    pub fn nearby_version(&self, ecosystem: Ecosystem) -> Option<Version> {
+    pub(crate) fn nearby_version(&self, ecosystem: Ecosystem) -> Option<Version> {
         let between = |c: char| c.is_whitespace() || "\"'=:,-~^<>".contains(c);
         let next = self.after(ecosystem).trim_start_matches(between);
         let next = next.strip_prefix("version").unwrap_or(next).trim_start_matches(between);
@@ -144,7 +144,7 @@ impl Place {
     }
 
     /// `has_group` says whether the file has the question's group, and `has_version` whether the name has a version.
-    pub fn is_package(
+    pub(crate) fn is_package(
         &self,
         question: &Question,
         ecosystem: Ecosystem,
@@ -175,7 +175,7 @@ impl Place {
             }
     }
 
-    pub fn is_in_sentence(&self) -> bool {
+    pub(crate) fn is_in_sentence(&self) -> bool {
         self.below.strip_prefix(' ').is_some_and(|rest| rest.starts_with(char::is_alphabetic))
     }
 

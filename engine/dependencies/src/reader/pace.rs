@@ -16,16 +16,16 @@ pub(crate) struct Pace<'a> {
 }
 
 impl<'a> Pace<'a> {
-    pub fn new(go_on: &'a dyn Fn() -> bool) -> Self {
+    pub(crate) fn new(go_on: &'a dyn Fn() -> bool) -> Self {
         Self { go_on, steps: Cell::new(0), stopped: OnceCell::new() }
     }
 
-    pub fn without_deadline() -> Self {
+    pub(crate) fn without_deadline() -> Self {
         Self::new(&|| true)
     }
 
     /// Counts work. After one failure all calls fail, so only the last one needs to report it.
-    pub fn take(&self, steps: usize) -> Result<(), Unread> {
+    pub(crate) fn take(&self, steps: usize) -> Result<(), Unread> {
         let before = self.steps.replace(self.steps.get().saturating_add(steps));
         if self.steps.get() > MAX_STEPS {
             self.stop(Unread::TooLarge);
@@ -36,11 +36,11 @@ impl<'a> Pace<'a> {
         self.stopped.get().cloned().map_or(Ok(()), Err)
     }
 
-    pub fn stop(&self, cause: Unread) {
+    pub(crate) fn stop(&self, cause: Unread) {
         self.stopped.get_or_init(|| cause);
     }
 
-    pub fn steps(&self) -> usize {
+    pub(crate) fn steps(&self) -> usize {
         self.steps.get()
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct Related<'r> {
 impl Related<'_> {
     /// Parses the file at `relative` once for each type of result. `parse` takes a step for each
     /// value that it keeps.
-    pub fn load<T: 'static>(
+    pub(crate) fn load<T: 'static>(
         &mut self,
         folder: &str,
         relative: &str,
@@ -48,7 +48,7 @@ impl Related<'_> {
     }
 
     /// Computes a value once for each path and type.
-    pub fn remember<T: 'static>(
+    pub(crate) fn remember<T: 'static>(
         &mut self,
         path: &str,
         make: impl FnOnce(&mut Self) -> Option<T>,
@@ -64,7 +64,7 @@ impl Related<'_> {
         value
     }
 
-    pub fn hold(&mut self, bytes: usize) {
+    pub(crate) fn hold(&mut self, bytes: usize) {
         self.cache.bytes += bytes;
         if self.cache.bytes > MAX_HELD_BYTES {
             self.pace.stop(Unread::TooLarge);

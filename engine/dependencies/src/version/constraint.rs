@@ -55,7 +55,7 @@ struct Comparison {
 }
 
 impl Constraint {
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         if text.len() > 4 * MAX_VERSION_BYTES {
             return None;
         }
@@ -74,14 +74,14 @@ impl Constraint {
         text.replace("||", "|").split('|').map(alternative).collect::<Option<_>>().map(Self)
     }
 
-    pub fn is_satisfiable(&self) -> bool {
+    pub(crate) fn is_satisfiable(&self) -> bool {
         [Ecosystem::Npm, Ecosystem::Python, Ecosystem::Maven]
             .into_iter()
             .any(|ecosystem| self.asked(ecosystem).is_some_and(|set| !set.0.is_empty()))
     }
 
     /// The versions that a question asks for, or `None` if a bound is invalid in the ecosystem.
-    pub fn asked(&self, ecosystem: Ecosystem) -> Option<VersionSet> {
+    pub(crate) fn asked(&self, ecosystem: Ecosystem) -> Option<VersionSet> {
         self.evaluate(ecosystem, Origin::Question)
     }
 

@@ -19,7 +19,7 @@ enum Part {
 pub(super) struct MavenVersion(Vec<Part>);
 
 impl MavenVersion {
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let valid = |byte: u8| byte.is_ascii_alphanumeric() || b".-_+".contains(&byte);
         if !text.bytes().all(valid) || !text.bytes().any(|byte| byte.is_ascii_digit()) {
             return None;

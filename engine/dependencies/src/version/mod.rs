@@ -80,7 +80,7 @@ pub(crate) struct VersionSet(Vec<Interval>);
 
 impl VersionSet {
     /// Returns `None` for a version that is unknown or invalid.
-    pub fn of(ecosystem: Ecosystem, version: &Version) -> Option<Self> {
+    pub(crate) fn of(ecosystem: Ecosystem, version: &Version) -> Option<Self> {
         match version {
             Version::Exact(text) | Version::Range(text)
                 if matches!(ecosystem, Ecosystem::Actions | Ecosystem::Docker) =>
@@ -125,7 +125,7 @@ impl VersionSet {
     }
 
     /// Whether this declared set allows one of the versions in `other`.
-    pub fn allows_any(&self, other: &Self) -> bool {
+    pub(crate) fn allows_any(&self, other: &Self) -> bool {
         // npm and Cargo choose a pre-release only for a range that mentions one.
         let mentions_one = self.0.iter().any(|ours| {
             ours.end.pre_release().is_some()

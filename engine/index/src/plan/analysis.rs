@@ -133,30 +133,30 @@ fn repeat(repetition: &Repetition) -> Info {
 
 impl Info {
     /// Matches only the empty text.
-    pub fn empty() -> Self {
+    pub(super) fn empty() -> Self {
         Self::exact(StringSet::empty_string())
     }
 
-    pub fn exact(set: StringSet) -> Self {
+    pub(super) fn exact(set: StringSet) -> Self {
         Self { prefix: set.clone(), suffix: set.clone(), exact: Some(set), grams: GramExpr::All }
     }
 
     /// Every match starts with a string in `prefix` and ends with one in `suffix`. The text in between is unknown.
-    pub fn between(prefix: StringSet, suffix: StringSet) -> Self {
+    pub(super) fn between(prefix: StringSet, suffix: StringSet) -> Self {
         Self { exact: None, prefix, suffix, grams: GramExpr::All }
     }
 
-    pub fn anything() -> Self {
+    pub(crate) fn anything() -> Self {
         Self::between(StringSet::empty_string(), StringSet::empty_string())
     }
 
     /// Never matches, not even the empty text.
-    pub fn nothing() -> Self {
+    pub(super) fn nothing() -> Self {
         Self { grams: GramExpr::Nothing, ..Self::anything() }
     }
 
     /// Returns the properties of `self` followed by `next`. Exact strings are multiplied out while the set stays small.
-    pub fn then(self, next: Self) -> Self {
+    pub(super) fn then(self, next: Self) -> Self {
         if let (Some(first), Some(second)) = (&self.exact, &next.exact)
             && let Some(both) = first.product(second)
         {
@@ -210,7 +210,7 @@ impl Info {
         )
     }
 
-    pub fn or(self, other: Self) -> Self {
+    pub(super) fn or(self, other: Self) -> Self {
         if matches!(self.grams, GramExpr::Nothing) {
             return other;
         }

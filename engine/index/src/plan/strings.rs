@@ -18,29 +18,29 @@ pub(super) struct StringSet {
 }
 
 impl StringSet {
-    pub fn empty_string() -> Self {
+    pub(crate) fn empty_string() -> Self {
         Self::one(Vec::new())
     }
 
-    pub fn one(string: Vec<u8>) -> Self {
+    pub(super) fn one(string: Vec<u8>) -> Self {
         Self { strings: BTreeSet::from([string]) }
     }
 
     /// Returns `None` if there are no strings.
-    pub fn new(strings: impl IntoIterator<Item = Vec<u8>>) -> Option<Self> {
+    pub(super) fn new(strings: impl IntoIterator<Item = Vec<u8>>) -> Option<Self> {
         let strings: BTreeSet<_> = strings.into_iter().collect();
         (!strings.is_empty()).then_some(Self { strings })
     }
 
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.strings.len()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &[u8]> {
         self.strings.iter().map(Vec::as_slice)
     }
 
-    pub fn shortest(&self) -> usize {
+    pub(super) fn shortest(&self) -> usize {
         self.strings.iter().map(Vec::len).min().unwrap_or(0)
     }
 
@@ -49,7 +49,7 @@ impl StringSet {
     }
 
     /// Returns every concatenation of a string of this set and one of `other`, or `None` if there are too many.
-    pub fn product(&self, other: &Self) -> Option<Self> {
+    pub(crate) fn product(&self, other: &Self) -> Option<Self> {
         let bytes = self
             .bytes()
             .saturating_mul(other.len())
@@ -63,7 +63,7 @@ impl StringSet {
     }
 
     /// Returns `None` if the union is too large.
-    pub fn union(&self, other: &Self) -> Option<Self> {
+    pub(super) fn union(&self, other: &Self) -> Option<Self> {
         if self.bytes() + other.bytes() > MAX_BYTES {
             return None;
         }
@@ -72,12 +72,12 @@ impl StringSet {
     }
 
     /// Returns the first `length` bytes of each string, or fewer bytes if the set would be too large.
-    pub fn starts(&self, length: usize) -> Self {
+    pub(super) fn starts(&self, length: usize) -> Self {
         self.shortened(length, |string, length| &string[..length])
     }
 
     /// Returns the last `length` bytes of each string, or fewer bytes if the set would be too large.
-    pub fn ends(&self, length: usize) -> Self {
+    pub(super) fn ends(&self, length: usize) -> Self {
         self.shortened(length, |string, length| &string[string.len() - length..])
     }
 

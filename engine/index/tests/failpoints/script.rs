@@ -10,9 +10,9 @@ use aeterna_index::{
 
 use crate::support::{Memory, all, file, files_of, info, options, settle};
 
-pub const OPERATIONS: usize = 14;
+pub(crate) const OPERATIONS: usize = 14;
 
-pub fn open(folder: &Path) -> Result<ShardSet, IndexError> {
+pub(crate) fn open(folder: &Path) -> Result<ShardSet, IndexError> {
     // Two segments then stay unmerged, so that symbol extraction runs on them, and a third triggers a merge.
     ShardSet::open(folder, 1, ShardOptions { merge_factor: 3, ..options() })
 }
@@ -53,7 +53,7 @@ fn maintain(set: &ShardSet) -> Result<(), IndexError> {
     Ok(())
 }
 
-pub fn operation(set: &ShardSet, source: &Memory, number: usize) -> Result<(), IndexError> {
+pub(crate) fn operation(set: &ShardSet, source: &Memory, number: usize) -> Result<(), IndexError> {
     match number {
         0 => {
             let files = listing(source, &["a", "b", "c", "d"], 1);
@@ -116,7 +116,7 @@ fn dev(source: &Memory) -> Vec<FileEntry> {
 
 /// The visible state of an index, without the order of results.
 #[derive(Debug, PartialEq, Eq)]
-pub struct State {
+pub(crate) struct State {
     found: Vec<String>,
     repositories: Vec<RepositoryInfo>,
     revisions: BTreeMap<RepositoryId, BTreeMap<String, String>>,
@@ -124,7 +124,7 @@ pub struct State {
     changes: BTreeMap<RepositoryId, usize>,
 }
 
-pub fn state(set: &ShardSet) -> State {
+pub(crate) fn state(set: &ShardSet) -> State {
     let shard = &set.shards()[0];
     let response = all(set, "word OR file:z");
     assert!(response.complete, "{:?}", response.skipped);
@@ -150,7 +150,7 @@ pub fn state(set: &ShardSet) -> State {
 }
 
 /// Returns the expected states. Element `n` is the state after `n` operations.
-pub fn states() -> Vec<State> {
+pub(crate) fn states() -> Vec<State> {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()).unwrap(), Memory::default());
     let mut states = vec![state(&set)];
@@ -162,7 +162,7 @@ pub fn states() -> Vec<State> {
 }
 
 /// Checks that the folder of an open set has exactly the files that it needs.
-pub fn check_files(folder: &Path, set: &ShardSet) {
+pub(crate) fn check_files(folder: &Path, set: &ShardSet) {
     let files = files_of(&folder.join("0000"));
     let count = |end: &str| files.keys().filter(|name| name.ends_with(end)).count() as u64;
     let stats = set.shards()[0].stats();
@@ -178,7 +178,7 @@ pub fn check_files(folder: &Path, set: &ShardSet) {
 }
 
 /// Runs the remaining operations, and checks that the final state is that of an uninterrupted run.
-pub fn finish(folder: &Path, set: &ShardSet, from: usize, states: &[State]) {
+pub(crate) fn finish(folder: &Path, set: &ShardSet, from: usize, states: &[State]) {
     let source = Memory::default();
     for number in from..OPERATIONS {
         operation(set, &source, number).unwrap();

@@ -16,7 +16,7 @@ use crate::support::{files_of, options};
 const BLOCK: usize = 4096;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub enum Health {
+pub(crate) enum Health {
     #[default]
     Working,
     Failing,
@@ -26,7 +26,7 @@ pub enum Health {
 }
 
 #[derive(Clone, Default)]
-pub struct Bucket(Arc<Mutex<State>>);
+pub(crate) struct Bucket(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -47,7 +47,7 @@ struct Object {
 }
 
 /// An index whose shards are being restored.
-pub struct Restoring {
+pub(crate) struct Restoring {
     set: ShardSet,
     _folder: TempDir,
 }
@@ -60,21 +60,21 @@ impl Deref for Restoring {
 }
 
 impl Restoring {
-    pub fn arriving_folder(&self, shard: u32) -> PathBuf {
+    pub(crate) fn arriving_folder(&self, shard: u32) -> PathBuf {
         self.folder_of(shard).with_extension("restoring")
     }
 }
 
 impl Bucket {
     /// Opens a copy of an index, in which all shards are being restored.
-    pub fn restoring(of: &ShardSet) -> (Self, Restoring) {
+    pub(crate) fn restoring(of: &ShardSet) -> (Self, Restoring) {
         let (bucket, copy) = Self::sparse_copy(of);
         (0..of.count()).for_each(|shard| drop(bucket.open(&copy, shard).unwrap()));
         (bucket, copy)
     }
 
     /// Makes a copy of an index with empty files but for the manifests, and opens no shard.
-    pub fn sparse_copy(of: &ShardSet) -> (Self, Restoring) {
+    pub(crate) fn sparse_copy(of: &ShardSet) -> (Self, Restoring) {
         let folder = tempfile::tempdir().unwrap();
         let set = ShardSet::open_none(folder.path(), of.count(), options()).unwrap();
         let (bucket, copy) = (Self::default(), Restoring { set, _folder: folder });
@@ -104,12 +104,12 @@ impl Bucket {
         }
     }
 
-    pub fn open(&self, copy: &Restoring, shard: u32) -> Result<Arc<Shard>, IndexError> {
+    pub(crate) fn open(&self, copy: &Restoring, shard: u32) -> Result<Arc<Shard>, IndexError> {
         copy.open_restoring(shard, &copy.arriving_folder(shard), Arc::new(self.clone()))
     }
 
     /// Downloads the rest of a shard, and opens it in the usual way.
-    pub fn install(&self, copy: &Restoring, shard: u32) {
+    pub(crate) fn install(&self, copy: &Restoring, shard: u32) {
         let (mut state, folder) = (self.0.lock().unwrap(), copy.arriving_folder(shard));
         for object in state.objects.iter_mut().filter(|object| object.path.starts_with(&folder)) {
             object.local.write_all_at(&object.bytes, 0).unwrap();
@@ -124,30 +124,30 @@ impl Bucket {
     }
 
     /// Makes all bytes count as missing again, so that a search waits for every page that it has not checked yet.
-    pub fn forget(&self) {
+    pub(crate) fn forget(&self) {
         let mut state = self.0.lock().unwrap();
         state.requested.clear();
         state.objects.iter_mut().for_each(|object| object.has_arrived.fill(false));
     }
 
-    pub fn set(&self, health: Health) {
+    pub(crate) fn set(&self, health: Health) {
         self.0.lock().unwrap().health = health;
     }
 
     /// Number of waits for bytes that had not arrived. Each delivers everything that was requested.
-    pub fn rounds(&self) -> usize {
+    pub(crate) fn rounds(&self) -> usize {
         self.0.lock().unwrap().rounds
     }
 
-    pub fn fetched(&self) -> usize {
+    pub(crate) fn fetched(&self) -> usize {
         self.0.lock().unwrap().fetched
     }
 
-    pub fn stored(&self) -> usize {
+    pub(crate) fn stored(&self) -> usize {
         self.0.lock().unwrap().objects.iter().map(|object| object.bytes.len()).sum()
     }
 
-    pub fn stalls(&self) -> usize {
+    pub(crate) fn stalls(&self) -> usize {
         self.0.lock().unwrap().stalls
     }
 }

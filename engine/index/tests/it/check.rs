@@ -34,7 +34,7 @@ fn key_of_result(result: &Finding) -> Key {
 
 /// Runs a query with various request options and compares the results with a scan. Returns the number of matching
 /// documents, or `None` if both the index and the scan reject the query.
-pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Option<usize> {
+pub(crate) fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Option<usize> {
     let Ok(naive) = Naive::new(query) else {
         assert!(search(set, &request(query)).is_err(), "{query}: the index answers a bad query");
         return None;

@@ -10,17 +10,17 @@ use tempfile::TempDir;
 
 use crate::support::{Memory, all, file, info, options, path, replace, repository_id, request};
 
-pub const FILES: u64 = 200;
+pub(crate) const FILES: u64 = 200;
 
 /// Returns about 3 kB that compress badly, so that contents make up most of an index.
-pub fn text(seed: u64) -> String {
+pub(crate) fn text(seed: u64) -> String {
     let mut random = Random::new(seed);
     let lines = (0..100).map(|_| format!("// {:027x}\n", random.next_u64()));
     format!("fn file_{seed}() {{}}\n{}", lines.collect::<String>())
 }
 
 /// Opens a shard in which only their overlap can cause a merge of segments.
-pub fn open() -> (TempDir, ShardSet) {
+pub(crate) fn open() -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
     let options = ShardOptions { merge_factor: 1_000, ..options() };
     let set = ShardSet::open(folder.path(), 1, options).unwrap();
@@ -40,7 +40,7 @@ fn settle(set: &ShardSet, sharing: Sharing) {
     {}
 }
 
-pub fn private(number: u128) -> RepositoryInfo {
+pub(crate) fn private(number: u128) -> RepositoryInfo {
     RepositoryInfo { public: false, ..info(number, &format!("{number}/project")) }
 }
 

@@ -24,7 +24,7 @@ const SHARDS: u32 = 6;
 
 /// Everything that a part sends over the network.
 #[derive(Default)]
-pub struct Part {
+pub(crate) struct Part {
     pub pinned: String,
     pub ranked: VecDeque<Ranked>,
     pub ending: Option<SourceEnd>,
@@ -36,7 +36,7 @@ pub struct Part {
 
 impl Part {
     /// Delivers the part's next message: up to `some` results, a pause, or its ending.
-    pub fn deliver(&mut self, gather: &mut Gatherer, source: usize, some: usize) {
+    pub(crate) fn deliver(&mut self, gather: &mut Gatherer, source: usize, some: usize) {
         let until = self.pauses.front().map(|(after, _)| after - self.delivered);
         let some = some.min(self.ranked.len()).min(until.unwrap_or(usize::MAX));
         match self.pauses.pop_front_if(|_| until == Some(0) && !self.is_paused) {
@@ -61,7 +61,7 @@ fn over_the_wire(response: SearchOutcome) -> SourceEnd {
     serde_json::from_slice(&ending).unwrap()
 }
 
-pub fn part(set: &ShardSet, request: &SearchRequest) -> Part {
+pub(crate) fn part(set: &ShardSet, request: &SearchRequest) -> Part {
     let write = Whole(|found, into| into.extend(format!("{found:?}").bytes()));
     let encoded = |ranked: Ranked| {
         let key = RankKey::decode(&ranked.key.encode()).unwrap();
@@ -141,7 +141,7 @@ fn gather(
     (taken.collect(), gather.finish(Duration::from_secs(1)))
 }
 
-pub fn all_pages(
+pub(crate) fn all_pages(
     set: &ShardSet,
     parts: &[Vec<u32>],
     request: &SearchRequest,
@@ -160,18 +160,18 @@ pub fn all_pages(
 }
 
 /// Divides the shards randomly into parts, some of which may be empty.
-pub fn split(random: &mut Random, parts: usize) -> Vec<Vec<u32>> {
+pub(crate) fn split(random: &mut Random, parts: usize) -> Vec<Vec<u32>> {
     let mut split = vec![Vec::new(); parts];
     (0..SHARDS).for_each(|shard| split[random.index(parts)].push(shard));
     split
 }
 
-pub fn texts(response: &SearchOutcome) -> Vec<String> {
+pub(crate) fn texts(response: &SearchOutcome) -> Vec<String> {
     response.results.iter().map(|result| format!("{result:?}")).collect()
 }
 
 /// Returns a response without its results, times and amounts of work.
-pub fn summarize(response: &SearchOutcome) -> SourceSummary {
+pub(crate) fn summarize(response: &SearchOutcome) -> SourceSummary {
     let mut summary = SourceSummary::from(response.clone());
     summary.steps.clear();
     summary.explain = None;
@@ -180,7 +180,7 @@ pub fn summarize(response: &SearchOutcome) -> SourceSummary {
     summary
 }
 
-pub fn indexed(folder: &Path, world: &World) -> ShardSet {
+pub(crate) fn indexed(folder: &Path, world: &World) -> ShardSet {
     let set = ShardSet::open(folder, SHARDS, options()).unwrap();
     world.index(&set);
     set

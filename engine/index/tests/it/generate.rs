@@ -236,12 +236,12 @@ fn add_files(random: &mut Random, world: &World, files: &mut Files, count: usize
 }
 
 /// Creates a few repositories whose branches share most of their files.
-pub fn world(random: &mut Random, large: bool) -> World {
+pub(crate) fn world(random: &mut Random, large: bool) -> World {
     let repositories = 2 + random.index(3);
     world_of(random, repositories, large)
 }
 
-pub fn world_of(random: &mut Random, repositories: usize, large: bool) -> World {
+pub(crate) fn world_of(random: &mut Random, repositories: usize, large: bool) -> World {
     let mut world = World::default();
     for number in 0..repositories as u128 {
         add_repository(random, &mut world, number, large);
@@ -270,14 +270,14 @@ fn add_repository(random: &mut Random, world: &mut World, number: u128, large: b
     world.repos.insert(repo.info.id, repo);
 }
 
-pub enum Step {
+pub(crate) enum Step {
     Apply(RepositoryUpdate, ForgeTexts),
     RemoveRepository(aeterna_index::RepositoryId),
     Describe(aeterna_index::RepositoryInfo, ForgeTexts),
 }
 
 /// Changes the world, and returns the corresponding change to the index.
-pub fn step(random: &mut Random, world: &mut World) -> Step {
+pub(crate) fn step(random: &mut Random, world: &mut World) -> Step {
     let ids: Vec<_> = world.repos.keys().copied().collect();
     if ids.len() < 2 || random.once_in(12) {
         let number = (0..).find(|number| !ids.contains(&repository_id(number + 1))).unwrap();
@@ -355,7 +355,7 @@ fn change_branch(
     Some(change)
 }
 
-pub struct Queries<'a> {
+pub(crate) struct Queries<'a> {
     pub random: &'a mut Random,
     pub docs: &'a [Doc],
 }
@@ -514,7 +514,7 @@ impl Queries<'_> {
     }
 
     /// A query without `count:`.
-    pub fn query(&mut self) -> String {
+    pub(crate) fn query(&mut self) -> String {
         let mut query = self.expression(2);
         match self.random.index(8) {
             0 => query.push_str(" case:yes"),

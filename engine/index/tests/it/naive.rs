@@ -12,7 +12,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use crate::world::Doc;
 
-pub struct Linguist;
+pub(crate) struct Linguist;
 
 impl LanguageNames for Linguist {
     fn canonical(&self, name: &str) -> Option<&'static str> {
@@ -30,7 +30,7 @@ struct Atom {
     positive: bool,
 }
 
-pub struct Naive {
+pub(crate) struct Naive {
     root: Node,
     /// Patterns of the original tree, which decide whether a document matches.
     deciding: Vec<Atom>,
@@ -42,7 +42,7 @@ pub struct Naive {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Expected {
+pub(crate) struct Expected {
     /// Matches in the content, without overlaps.
     pub hits: Vec<(usize, usize)>,
     /// Number of lines in which a match starts.
@@ -85,7 +85,7 @@ fn collect(node: &Node, positive: bool, known: &[Atom], atoms: &mut Vec<Atom>) {
 }
 
 impl Naive {
-    pub fn new(query: &str) -> Result<Self, QueryError> {
+    pub(crate) fn new(query: &str) -> Result<Self, QueryError> {
         let query = parse(query, &ParseOptions::new(&Linguist))?;
         let (mut deciding, mut shown) = (Vec::new(), Vec::new());
         collect(&query.root, true, &[], &mut deciding);
@@ -108,7 +108,7 @@ impl Naive {
     }
 
     /// Returns the expected matches if the document satisfies the query.
-    pub fn expect(&self, doc: &Doc) -> Option<Expected> {
+    pub(crate) fn expect(&self, doc: &Doc) -> Option<Expected> {
         self.holds(&self.root, doc, true).then(|| {
             let (mut hits, mut path) = (Vec::new(), Vec::new());
             for atom in self.shown.iter().filter(|atom| atom.positive) {

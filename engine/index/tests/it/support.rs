@@ -20,7 +20,7 @@ use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 #[derive(Clone)]
-pub enum Stored {
+pub(crate) enum Stored {
     Bytes(Vec<u8>),
     Missing,
     Corrupt,
@@ -29,12 +29,12 @@ pub enum Stored {
 }
 
 #[derive(Default)]
-pub struct Memory {
+pub(crate) struct Memory {
     contents: Mutex<HashMap<ContentId, Stored>>,
 }
 
 /// Returns an id that depends only on the bytes.
-pub fn id_of(bytes: &[u8]) -> ContentId {
+pub(crate) fn id_of(bytes: &[u8]) -> ContentId {
     let mut raw = [0; 20];
     raw[..16].copy_from_slice(&xxh3_128_with_seed(bytes, 1).to_le_bytes());
     raw[16..].copy_from_slice(&xxh3_128_with_seed(bytes, 2).to_le_bytes()[..4]);
@@ -42,17 +42,17 @@ pub fn id_of(bytes: &[u8]) -> ContentId {
 }
 
 impl Memory {
-    pub fn put(&self, bytes: &[u8]) -> ContentId {
+    pub(crate) fn put(&self, bytes: &[u8]) -> ContentId {
         let id = id_of(bytes);
         self.set(id, Stored::Bytes(bytes.to_vec()));
         id
     }
 
-    pub fn set(&self, id: ContentId, stored: Stored) {
+    pub(crate) fn set(&self, id: ContentId, stored: Stored) {
         self.contents.lock().unwrap().insert(id, stored);
     }
 
-    pub fn get(&self, id: &ContentId) -> Option<Vec<u8>> {
+    pub(crate) fn get(&self, id: &ContentId) -> Option<Vec<u8>> {
         match self.contents.lock().unwrap().get(id) {
             Some(Stored::Bytes(bytes)) => Some(bytes.clone()),
             _ => None,
@@ -86,11 +86,11 @@ impl ContentReader for MemoryReader<'_> {
     }
 }
 
-pub fn repository_id(number: u128) -> RepositoryId {
+pub(crate) fn repository_id(number: u128) -> RepositoryId {
     RepositoryId(uuid::Uuid::from_u128(number))
 }
 
-pub fn info(number: u128, name: &str) -> RepositoryInfo {
+pub(crate) fn info(number: u128, name: &str) -> RepositoryInfo {
     RepositoryInfo {
         id: repository_id(number),
         tenant: "default".to_owned(),
@@ -104,7 +104,7 @@ pub fn info(number: u128, name: &str) -> RepositoryInfo {
     }
 }
 
-pub fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
+pub(crate) fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
     FileEntry {
         path: path.as_ref().to_vec(),
         content,
@@ -114,7 +114,7 @@ pub fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
 }
 
 /// Returns enough files that an update with them uses quick compression.
-pub fn many_files(source: &Memory) -> Vec<FileEntry> {
+pub(crate) fn many_files(source: &Memory) -> Vec<FileEntry> {
     let entry = |number: u32| {
         // These lines repeat across units but rarely within one, so a dictionary helps.
         let line = |at: u32| {
@@ -129,16 +129,16 @@ pub fn many_files(source: &Memory) -> Vec<FileEntry> {
 }
 
 /// Options that reveal errors in merging: every two segments are merged.
-pub fn options() -> ShardOptions {
+pub(crate) fn options() -> ShardOptions {
     ShardOptions { threads: 2, merge_factor: 2, nice: 0, ..ShardOptions::default() }
 }
 
-pub fn open(folder: &Path) -> ShardSet {
+pub(crate) fn open(folder: &Path) -> ShardSet {
     ShardSet::open(folder, 2, options()).unwrap()
 }
 
 /// Returns an update with the complete listing of branch `main`.
-pub fn replace(
+pub(crate) fn replace(
     repository: &RepositoryInfo,
     commit: &str,
     files: Vec<FileEntry>,
@@ -149,7 +149,7 @@ pub fn replace(
 }
 
 /// Replaces branch `main` of a repository by these files.
-pub fn index(
+pub(crate) fn index(
     set: &ShardSet,
     source: &Memory,
     repository: &RepositoryInfo,
@@ -160,7 +160,7 @@ pub fn index(
     set.shard_of(repository.id).unwrap().apply(&update, source, &NoProgress).unwrap();
 }
 
-pub fn indexed(files: &[(&str, &[u8])]) -> (TempDir, ShardSet) {
+pub(crate) fn indexed(files: &[(&str, &[u8])]) -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
     let set = open(folder.path());
     index(&set, &Memory::default(), &info(1, "a/b"), files);
@@ -168,7 +168,7 @@ pub fn indexed(files: &[(&str, &[u8])]) -> (TempDir, ShardSet) {
 }
 
 /// Opens a copy of a folder in `data/` as one of `count` shards.
-pub fn stored_shard(name: &str, number: u32, count: u32) -> (TempDir, ShardSet) {
+pub(crate) fn stored_shard(name: &str, number: u32, count: u32) -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
     let shard = folder.path().join(format!("{number:04}"));
     std::fs::create_dir(&shard).unwrap();
@@ -181,7 +181,7 @@ pub fn stored_shard(name: &str, number: u32, count: u32) -> (TempDir, ShardSet) 
 }
 
 /// Runs all maintenance that is due. Returns the numbers of extractions and merges.
-pub fn settle(set: &ShardSet) -> (usize, usize) {
+pub(crate) fn settle(set: &ShardSet) -> (usize, usize) {
     let (mut symbols, mut merges) = (0, 0);
     for shard in set.shards() {
         loop {
@@ -195,23 +195,26 @@ pub fn settle(set: &ShardSet) -> (usize, usize) {
     (symbols, merges)
 }
 
-pub fn request(query: &str) -> SearchRequest {
+pub(crate) fn request(query: &str) -> SearchRequest {
     let limits = Limits { deadline: Duration::from_secs(300), ..Limits::default() };
     SearchRequest { limits, ..SearchRequest::new(query, Visible::All) }
 }
 
-pub fn all(set: &ShardSet, query: &str) -> SearchOutcome {
+pub(crate) fn all(set: &ShardSet, query: &str) -> SearchOutcome {
     search(set, &request(&format!("{query} count:all"))).unwrap()
 }
 
-pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, SearchFailure> {
+pub(crate) fn search(
+    set: &ShardSet,
+    request: &SearchRequest,
+) -> Result<SearchOutcome, SearchFailure> {
     set.find(request)
 }
 
 /// Passes each result with its chunks to a function that writes it.
-pub struct Whole(pub fn(Finding, &mut Vec<u8>));
+pub(crate) struct Whole(pub fn(Finding, &mut Vec<u8>));
 
-pub const PATHS: Whole = Whole(|found, into| into.extend(found.path));
+pub(crate) const PATHS: Whole = Whole(|found, into| into.extend(found.path));
 
 thread_local! {
     /// The chunks of the result that this thread is writing.
@@ -265,7 +268,7 @@ fn write_chunk(chunk: &Chunk, into: &mut Vec<u8>) {
 }
 
 /// Returns a result in the form of [`sent`].
-pub fn serialized(result: &Finding) -> Vec<u8> {
+pub(crate) fn serialized(result: &Finding) -> Vec<u8> {
     let (mut result, mut bytes) = (result.clone(), Vec::new());
     for chunk in std::mem::take(&mut result.chunks) {
         write_chunk(&chunk, &mut bytes);
@@ -275,7 +278,7 @@ pub fn serialized(result: &Finding) -> Vec<u8> {
 }
 
 /// Returns the results that a search with this limit on held bytes sends, with all of their fields.
-pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<Vec<u8>> {
+pub(crate) fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<Vec<u8>> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
     let (mut search, mut sent) = (set.run(&request, &AllFields), Vec::new());
@@ -289,26 +292,26 @@ pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<V
     sent
 }
 
-pub fn paths(response: &SearchOutcome) -> Vec<String> {
+pub(crate) fn paths(response: &SearchOutcome) -> Vec<String> {
     let mut paths: Vec<String> = response.results.iter().map(path).collect();
     paths.sort();
     paths
 }
 
-pub fn path(result: &Finding) -> String {
+pub(crate) fn path(result: &Finding) -> String {
     String::from_utf8_lossy(&result.path).into_owned()
 }
 
-pub fn skips(response: &SearchOutcome, reason: GapReason) -> bool {
+pub(crate) fn skips(response: &SearchOutcome, reason: GapReason) -> bool {
     response.skipped.iter().any(|skipped| skipped.reason == reason)
 }
 
 /// Returns the items of a gap as the API lists them.
-pub fn items(gap: &Gap) -> Vec<String> {
+pub(crate) fn items(gap: &Gap) -> Vec<String> {
     gap.items.iter().map(ToString::to_string).collect()
 }
 
-pub fn files_of(folder: &Path) -> BTreeMap<String, Vec<u8>> {
+pub(crate) fn files_of(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();

@@ -12,30 +12,30 @@ use aeterna_syntax::languages::Language;
 
 use crate::support::{Memory, file, info};
 
-pub type Files = BTreeMap<Vec<u8>, FileEntry>;
+pub(crate) type Files = BTreeMap<Vec<u8>, FileEntry>;
 
 #[derive(Clone, Default)]
-pub struct Branch {
+pub(crate) struct Branch {
     pub commit: String,
     pub files: Files,
 }
 
 #[derive(Clone)]
-pub struct Repo {
+pub(crate) struct Repo {
     pub info: RepositoryInfo,
     pub texts: ForgeTexts,
     pub branches: BTreeMap<String, Branch>,
 }
 
 #[derive(Default)]
-pub struct World {
+pub(crate) struct World {
     pub repos: BTreeMap<RepositoryId, Repo>,
     pub source: Memory,
     commits: u64,
 }
 
 /// A content at a path, as a search should find it.
-pub struct Doc {
+pub(crate) struct Doc {
     pub info: RepositoryInfo,
     pub texts: ForgeTexts,
     pub path: Vec<u8>,
@@ -80,7 +80,7 @@ fn shown_bytes(file: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the text that the index should have for a file's bytes.
-pub fn text_of(bytes: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn text_of(bytes: &[u8]) -> Option<Vec<u8>> {
     let pairs = || bytes[2..].chunks_exact(2);
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = pairs().map(|pair| unit([pair[0], pair[1]])).collect();
@@ -127,13 +127,13 @@ fn places_of(file: &[u8], text: &[u8]) -> Option<Vec<(usize, usize)>> {
 impl Doc {
     /// Returns the start of the character at this position of the text, since other bytes have no position in a file
     /// with another encoding.
-    pub fn at_character(&self, place: usize) -> usize {
+    pub(crate) fn at_character(&self, place: usize) -> usize {
         let Some(places) = &self.places else { return place };
         places[places.partition_point(|(at, _)| *at <= place) - 1].0
     }
 
     /// Converts a position in the file to one in the text.
-    pub fn in_text(&self, place: u64) -> usize {
+    pub(crate) fn in_text(&self, place: u64) -> usize {
         let place = place as usize;
         let Some(places) = &self.places else { return place };
         let found = places.binary_search_by_key(&place, |(_, place)| *place);
@@ -143,7 +143,7 @@ impl Doc {
 
 impl World {
     /// Returns one repository, whose files are named by their numbers.
-    pub fn of_contents(contents: impl Iterator<Item = impl AsRef<[u8]>>) -> Self {
+    pub(crate) fn of_contents(contents: impl Iterator<Item = impl AsRef<[u8]>>) -> Self {
         let mut world = Self::default();
         let entries = contents.enumerate().map(|(number, content)| {
             let entry = file(format!("{number}"), world.source.put(content.as_ref()));
@@ -156,13 +156,13 @@ impl World {
         world
     }
 
-    pub fn next_commit(&mut self) -> String {
+    pub(crate) fn next_commit(&mut self) -> String {
         self.commits += 1;
         format!("{:040x}", self.commits)
     }
 
     /// Returns the documents: one for each path and content on any branch.
-    pub fn documents(&self) -> Vec<Doc> {
+    pub(crate) fn documents(&self) -> Vec<Doc> {
         let mut documents = Vec::new();
         for repo in self.repos.values() {
             let mut found: Vec<(&FileEntry, BTreeSet<String>)> = Vec::new();
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    pub fn index(&self, set: &ShardSet) {
+    pub(crate) fn index(&self, set: &ShardSet) {
         for repo in self.repos.values() {
             let revisions = repo.branches.iter().map(|(name, branch)| replace_with(name, branch));
             let update =
@@ -220,7 +220,7 @@ impl World {
     }
 }
 
-pub fn replace_with(name: &str, branch: &Branch) -> RevisionChange {
+pub(crate) fn replace_with(name: &str, branch: &Branch) -> RevisionChange {
     RevisionChange::Replace {
         name: name.to_owned(),
         commit: branch.commit.clone(),
@@ -228,7 +228,7 @@ pub fn replace_with(name: &str, branch: &Branch) -> RevisionChange {
     }
 }
 
-pub fn difference(name: &str, before: &Branch, after: &Branch) -> RevisionChange {
+pub(crate) fn difference(name: &str, before: &Branch, after: &Branch) -> RevisionChange {
     let differs = |files: &Files, entry: &FileEntry| files.get(&entry.path) != Some(entry);
     let removed = before.files.values().filter(|entry| differs(&after.files, entry));
     let added = after.files.values().filter(|entry| differs(&before.files, entry));

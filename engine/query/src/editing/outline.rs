@@ -35,7 +35,7 @@ pub(crate) struct Outline {
 }
 
 impl Outline {
-    pub fn new(tokens: &[Token]) -> Self {
+    pub(crate) fn new(tokens: &[Token]) -> Self {
         let mut options = Vec::new();
         let mut alternatives = vec![Vec::new()];
         let mut negation = None;
@@ -70,7 +70,7 @@ impl Outline {
 
     /// Prints the query so that a term beside it applies to all of it. Options cannot stand in parentheses, so they follow
     /// the group of alternatives, except those for which `stays` is true.
-    pub fn as_operand(&self, input: &str, stays: impl Fn(&Item) -> bool) -> String {
+    pub(crate) fn as_operand(&self, input: &str, stays: impl Fn(&Item) -> bool) -> String {
         if self.alternatives.len() == 1 {
             return input.to_owned();
         }

@@ -24,7 +24,7 @@ const IS: &str = "`archived`, `fork`, `test`, `vendored`, `generated`, `public` 
      requests `open`, `closed`, `merged` or `draft`";
 
 impl Interpreter<'_> {
-    pub fn filter(
+    pub(crate) fn filter(
         &mut self,
         qualifier: Qualifier,
         term: &Term,
@@ -358,7 +358,7 @@ impl Interpreter<'_> {
     }
 
     /// Rejects predicates of Sourcegraph, such as `repo:has.topic(…)`.
-    pub fn refuse_predicate(&self, term: &Term) -> Result<(), QueryError> {
+    pub(crate) fn refuse_predicate(&self, term: &Term) -> Result<(), QueryError> {
         if term.value.form != Form::Bare || !is_predicate(&term.value.text) {
             return Ok(());
         }

@@ -39,12 +39,17 @@ pub(crate) struct Nesting {
 
 impl Interpreter<'_> {
     /// Returns whether bare words are regular expressions.
-    pub fn is_regexp(&self) -> bool {
+    pub(crate) fn is_regexp(&self) -> bool {
         self.mode.pattern_type == PatternType::Regexp
     }
 
     /// Interprets a whole query or the contents of a group.
-    pub fn scope(&mut self, raw: &Raw, outer: Case, grouped: bool) -> Result<Node, QueryError> {
+    pub(crate) fn scope(
+        &mut self,
+        raw: &Raw,
+        outer: Case,
+        grouped: bool,
+    ) -> Result<Node, QueryError> {
         let case = case::of_scope(raw, outer, self)?;
         let place = Nesting { grouped, negated: false };
         let mut node = self.node(raw, case, place)?.unwrap_or(Node::All);
@@ -169,7 +174,7 @@ impl Interpreter<'_> {
     }
 
     /// Interprets the value as a regular expression if it is in slashes or `regex` is set, and else as a literal.
-    pub fn pattern(
+    pub(crate) fn pattern(
         &mut self,
         term: &Term,
         regex: bool,
@@ -226,13 +231,13 @@ impl Interpreter<'_> {
         error.with_rewrite(near.first().map(|first| self.replaced(&place, first)))
     }
 
-    pub fn alert(&mut self, alert: Alert) {
+    pub(crate) fn alert(&mut self, alert: Alert) {
         if !self.alerts.contains(&alert) {
             self.alerts.push(alert);
         }
     }
 
-    pub fn alert_with(
+    pub(crate) fn alert_with(
         &mut self,
         code: AlertCode,
         position: &Range<usize>,
@@ -244,11 +249,11 @@ impl Interpreter<'_> {
     }
 
     /// Returns an error whose message begins with the term as it was written.
-    pub fn fault(&self, code: ErrorCode, term: &Term, reason: &str) -> QueryError {
+    pub(crate) fn fault(&self, code: ErrorCode, term: &Term, reason: &str) -> QueryError {
         term.error(code, format!("`{}` {reason}", &self.input[term.position.clone()]))
     }
 
-    pub fn replaced(&self, position: &Range<usize>, replacement: &str) -> String {
+    pub(crate) fn replaced(&self, position: &Range<usize>, replacement: &str) -> String {
         let before = &self.input[..position.start];
         let after = &self.input[position.end..];
         if replacement.is_empty() {

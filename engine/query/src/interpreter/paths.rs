@@ -9,7 +9,7 @@ use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Case, Matcher, Node, Pattern, Scope};
 
 impl Interpreter<'_> {
-    pub fn path(&mut self, term: &Term, case: Case) -> Result<Node, QueryError> {
+    pub(crate) fn path(&mut self, term: &Term, case: Case) -> Result<Node, QueryError> {
         let value = &term.value;
         let text = value.text.as_str();
         self.refuse_predicate(term)?;

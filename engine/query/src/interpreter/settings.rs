@@ -17,7 +17,7 @@ const SELECTS: &str = "`repo`, `file`, `content`, `symbol`, or a kind of symbol 
      `symbol.function`";
 
 impl Interpreter<'_> {
-    pub fn option(
+    pub(crate) fn option(
         &mut self,
         qualifier: Qualifier,
         term: &Term,

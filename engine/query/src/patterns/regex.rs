@@ -16,7 +16,7 @@ use crate::error::{ErrorCode, QueryError};
 use crate::tree::{Case, Matcher, Pattern};
 
 /// Maximum size of a compiled regular expression, in bytes.
-pub const COMPILED_SIZE_LIMIT: usize = 10 << 20;
+pub(crate) const COMPILED_SIZE_LIMIT: usize = 10 << 20;
 
 /// Maximum size of the lazily built automaton of a regular expression, in bytes per thread.
 pub const DFA_SIZE_LIMIT: usize = 8 << 20;

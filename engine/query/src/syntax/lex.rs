@@ -57,7 +57,7 @@ pub(crate) struct Term {
 }
 
 impl Term {
-    pub fn qualifier(&self) -> Option<Qualifier> {
+    pub(crate) fn qualifier(&self) -> Option<Qualifier> {
         match self.name {
             Name::Known(qualifier) => Some(qualifier),
             Name::None | Name::Other(_) => None,
@@ -65,16 +65,16 @@ impl Term {
     }
 
     /// Returns whether the term has no qualifier, quotes or slashes.
-    pub fn is_word(&self) -> bool {
+    pub(crate) fn is_word(&self) -> bool {
         self.name == Name::None && self.value.form == Form::Bare
     }
 
-    pub fn error(&self, code: ErrorCode, message: impl Into<String>) -> QueryError {
+    pub(crate) fn error(&self, code: ErrorCode, message: impl Into<String>) -> QueryError {
         QueryError::new(code, self.position.clone(), message)
     }
 
     /// Returns an error that points at the value alone.
-    pub fn invalid(&self, message: impl Into<String>) -> QueryError {
+    pub(crate) fn invalid(&self, message: impl Into<String>) -> QueryError {
         QueryError::new(ErrorCode::InvalidValue, self.value.position.clone(), message)
     }
 }

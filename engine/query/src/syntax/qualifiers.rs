@@ -88,7 +88,7 @@ impl Qualifier {
     }
 
     /// Returns whether a term with this qualifier can be offered for removal, as it only narrows or shapes a search.
-    pub fn is_removable(self) -> bool {
+    pub(crate) fn is_removable(self) -> bool {
         self.is_of_repositories()
             || matches!(
                 self,

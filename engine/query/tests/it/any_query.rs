@@ -3,7 +3,7 @@
 use aeterna_query::tree::{Node, Pattern};
 use proptest::prelude::*;
 
-pub fn patterns(node: &Node) -> Vec<&Pattern> {
+pub(super) fn patterns(node: &Node) -> Vec<&Pattern> {
     match node {
         Node::Pattern(pattern) => vec![pattern],
         Node::And(children) | Node::Or(children) => children.iter().flat_map(patterns).collect(),
@@ -13,7 +13,7 @@ pub fn patterns(node: &Node) -> Vec<&Pattern> {
 }
 
 /// Generates queries from pieces that have a meaning in the language.
-pub fn queries() -> impl Strategy<Value = String> {
+pub(super) fn queries() -> impl Strategy<Value = String> {
     let pieces = prop::sample::select(vec![
         "a",
         "Foo",

@@ -3,7 +3,7 @@
 use crate::support::Section;
 
 #[rustfmt::skip]
-pub const SECTIONS: &[Section] = &[
+pub(crate) const SECTIONS: &[Section] = &[
     ("Zoekt's habits", &[
         ("needle file:java", r#"(and (text "needle") (path /java/))"#),
         ("-file:java", "(not (path /java/))"),

@@ -3,7 +3,7 @@
 use crate::support::Section;
 
 #[rustfmt::skip]
-pub const SECTIONS: &[Section] = &[
+pub(crate) const SECTIONS: &[Section] = &[
     ("Terms", &[
         ("foo", r#"(text "foo")"#),
         (r#""foo bar""#, r#"(text "foo bar")"#),

@@ -7,9 +7,9 @@ use aeterna_query::tree::{Count, QueryOptions};
 use aeterna_query::{LanguageNames, ParseOptions, parse, simplify};
 
 /// A title with queries and their meanings.
-pub type Section = (&'static str, &'static [(&'static str, &'static str)]);
+pub(crate) type Section = (&'static str, &'static [(&'static str, &'static str)]);
 
-pub struct FewLanguages;
+pub(crate) struct FewLanguages;
 
 const LANGUAGES: [(&str, &[&str]); 9] = [
     ("Rust", &["rs"]),
@@ -41,14 +41,14 @@ impl LanguageNames for FewLanguages {
 }
 
 /// Returns the default options for 2026-11-21, 00:00 UTC.
-pub fn options() -> ParseOptions<'static> {
+pub(crate) fn options() -> ParseOptions<'static> {
     let mut options = ParseOptions::new(&FewLanguages);
     options.now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_795_219_200);
     options
 }
 
 /// Returns the simplified tree, other options of the query, and alerts; or the error.
-pub fn meaning(input: &str) -> String {
+pub(crate) fn meaning(input: &str) -> String {
     let query = match parse(input, &options()) {
         Ok(query) => query,
         Err(error) => {

@@ -10,17 +10,17 @@ use aeterna_syntax::navigation::FileId;
 use crate::memory::Memory;
 
 /// A file, and the start of a name in it.
-pub type Position = (FileId, u32);
+pub(crate) type Position = (FileId, u32);
 
 #[derive(Default)]
-pub struct Oracle {
+pub(crate) struct Oracle {
     /// For each name, the positions where it occurs and the compiler's symbols at each position.
     pub names: BTreeMap<String, BTreeMap<Position, Vec<String>>>,
     pub definitions: HashMap<String, Vec<Position>>,
 }
 
 impl Oracle {
-    pub fn from_lines(memory: &Memory, lines: &str) -> Result<Self, Box<dyn Error>> {
+    pub(crate) fn from_lines(memory: &Memory, lines: &str) -> Result<Self, Box<dyn Error>> {
         let mut oracle = Self::default();
         for line in lines.lines() {
             let [path, start, length, role, symbol] = line.split('\t').collect::<Vec<_>>()[..]
@@ -39,7 +39,7 @@ impl Oracle {
         Ok(oracle)
     }
 
-    pub fn from_scip(memory: &Memory, bytes: &[u8]) -> Result<Self, Box<dyn Error>> {
+    pub(crate) fn from_scip(memory: &Memory, bytes: &[u8]) -> Result<Self, Box<dyn Error>> {
         let mut oracle = Self::default();
         for document in Index::decode(bytes)?.documents {
             let path = &document.relative_path;
@@ -98,7 +98,7 @@ impl Oracle {
     }
 
     /// Returns the uses of symbols that the folder defines under the same name.
-    pub fn uses(&self, are_local: bool) -> Vec<(&str, &Position)> {
+    pub(crate) fn uses(&self, are_local: bool) -> Vec<(&str, &Position)> {
         let mut uses = Vec::new();
         for (name, positions) in &self.names {
             for (position, symbols) in positions {
@@ -114,7 +114,7 @@ impl Oracle {
         uses
     }
 
-    pub fn definitions_of(&self, symbols: &[String]) -> Vec<&Position> {
+    pub(crate) fn definitions_of(&self, symbols: &[String]) -> Vec<&Position> {
         symbols.iter().filter_map(|it| self.definitions.get(it)).flatten().collect()
     }
 }

@@ -38,7 +38,7 @@ const CAPTURES: &[(&str, Style)] = &[
 ];
 
 /// Returns `None` if the language has no queries, the text is too large, or `stop` becomes non-zero.
-pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Option<Styles> {
+pub(super) fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Option<Styles> {
     let grammar = grammars_with_queries().find(|grammar| grammar.languages.contains(&language));
     let configuration = configuration(grammar.filter(|_| text.len() <= MAX_PARSED)?)?;
     let mut highlighter = Highlighter::new();

@@ -75,12 +75,6 @@ impl Language {
         self.entry().map_or("", |entry| entry.name)
     }
 
-    /// Returns other names that [`Language::from_name`] accepts, such as `cpp`.
-    #[must_use]
-    pub fn aliases(self) -> &'static [&'static str] {
-        self.entry().map_or(&[], |entry| &entry.aliases)
-    }
-
     /// Returns the language under which linguist counts this one, usually itself. For TSX, it is TypeScript.
     #[must_use]
     pub fn group(self) -> Self {

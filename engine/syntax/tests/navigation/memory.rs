@@ -8,7 +8,7 @@ use aeterna_syntax::languages::{Language, detect};
 use aeterna_syntax::navigation::{FileId, Files, ParsedFile, Search, distance};
 use aeterna_syntax::{Extractor, Limits, Symbol};
 
-pub struct File {
+pub(crate) struct File {
     pub id: FileId,
     pub text: String,
     symbols: OnceCell<Vec<Symbol>>,
@@ -20,7 +20,7 @@ impl File {
         detect(self.id.path.as_bytes(), self.text.as_bytes())
     }
 
-    pub fn symbols<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Symbol> {
+    pub(crate) fn symbols<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Symbol> {
         let extract =
             |it| Extractor::new().extract(it, self.text.as_bytes(), &Limits::default()).ok();
         let symbols =
@@ -32,14 +32,14 @@ impl File {
 }
 
 #[derive(Default)]
-pub struct Memory {
+pub(crate) struct Memory {
     pub files: Vec<File>,
     numbers: HashMap<FileId, usize>,
     by_word: HashMap<String, Vec<usize>>,
 }
 
 impl Memory {
-    pub fn add(&mut self, id: FileId, text: String) {
+    pub(crate) fn add(&mut self, id: FileId, text: String) {
         let words: HashSet<_> = text.split(|it: char| !it.is_alphanumeric() && it != '_').collect();
         for word in words {
             self.by_word.entry(word.to_owned()).or_default().push(self.files.len());
@@ -48,7 +48,7 @@ impl Memory {
         self.files.push(File { id, text, symbols: OnceCell::new(), parsed: OnceCell::new() });
     }
 
-    pub fn file(&self, id: &FileId) -> Option<&File> {
+    pub(crate) fn file(&self, id: &FileId) -> Option<&File> {
         self.numbers.get(id).map(|&number| &self.files[number])
     }
 

@@ -8,7 +8,7 @@ use super::Alerts;
 
 const INTERVAL: Duration = Duration::from_secs(3600);
 
-pub async fn run(alerts: &Alerts) {
+pub(super) async fn run(alerts: &Alerts) {
     loop {
         if let Err(error) = reseal(alerts).await {
             tracing::warn!(%error, "cannot encrypt the secrets of alerts with the newest key");

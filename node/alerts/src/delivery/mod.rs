@@ -11,7 +11,7 @@ mod disclosure;
 mod mail;
 mod maintenance;
 mod queue;
-pub mod rate;
+pub(crate) mod rate;
 mod smtp;
 mod webhook;
 

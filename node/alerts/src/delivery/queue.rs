@@ -38,7 +38,7 @@ struct Running {
 
 /// Sends deliveries until the node stops. Running attempts get [`LEASE`] to finish, and further
 /// deliveries are left to other nodes.
-pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
+pub(super) async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
     let mut running = Running::default();
     let mut is_failing = false;
     while !stop.is_cancelled() {

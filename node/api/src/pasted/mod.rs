@@ -27,9 +27,9 @@ use crate::frames::has_frame;
 use crate::search::{SearchAnswer, SearchNotice};
 
 /// Alert code: `related` has the lines that print the pasted message.
-pub const RELATED_MESSAGE: &str = "related-message";
+pub(crate) const RELATED_MESSAGE: &str = "related-message";
 /// Alert code: `related` has the places of the pasted frames in their order, after the line that failed.
-pub const RELATED_FRAMES: &str = "related-frames";
+pub(crate) const RELATED_FRAMES: &str = "related-frames";
 /// Alert code: `related` has lines that only resemble the pasted message.
 const RELATED_SIMILAR: &str = "related-similar";
 /// Alert code: `related` has the files that a pasted bug report is about.

@@ -62,7 +62,7 @@ const SHORT: u64 = 20;
 const KNOWN_PATHS: usize = 4 << 20;
 
 #[derive(Debug)]
-pub struct Printer<W> {
+pub(crate) struct Printer<W> {
     out: W,
     pub(crate) form: Form,
     lines: Lines,
@@ -93,7 +93,7 @@ struct Line<'a> {
 }
 
 impl<W: Write> Printer<W> {
-    pub fn new(out: W, (form, lines): (Form, Lines), colors: bool, terminal: bool) -> Self {
+    pub(crate) fn new(out: W, (form, lines): (Form, Lines), colors: bool, terminal: bool) -> Self {
         Self {
             out,
             form,
@@ -111,12 +111,12 @@ impl<W: Write> Printer<W> {
     }
 
     /// Turns shortening off, for an answer with a single file.
-    pub fn show_whole_files(&mut self) {
+    pub(crate) fn show_whole_files(&mut self) {
         self.lines.is_short = false;
     }
 
     /// Writes one result. Returns false if its file was printed or counted already.
-    pub fn result(&mut self, result: &SearchResult) -> io::Result<bool> {
+    pub(crate) fn result(&mut self, result: &SearchResult) -> io::Result<bool> {
         let title = self.title(result);
         match self.form {
             Form::Grouped => self.grouped(&title, result)?,
@@ -150,7 +150,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a file of the lines format in `Form::Plain`, without colours.
-    pub fn file(&mut self, [repository, path, mut text]: [&[u8]; 3]) -> io::Result<()> {
+    pub(crate) fn file(&mut self, [repository, path, mut text]: [&[u8]; 3]) -> io::Result<()> {
         let title =
             self.local.find(repository, path).unwrap_or_else(|| [repository, path].join(&b':'));
         let mut prefix = if self.lines.null { title } else { one_line(&title) };
@@ -168,7 +168,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Returns whether the result's file has already been printed.
-    pub fn has(&self, result: &SearchResult) -> bool {
+    pub(crate) fn has(&self, result: &SearchResult) -> bool {
         match self.form {
             Form::Grouped | Form::Plain | Form::Vimgrep => false,
             Form::Paths => self.paths.contains(&xxh3_64(&self.title(result))),
@@ -186,11 +186,11 @@ impl<W: Write> Printer<W> {
         writeln!(self.out, "{separator}{count}")
     }
 
-    pub fn flush(&mut self) -> io::Result<()> {
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
 
-    pub fn finish(mut self) -> io::Result<W> {
+    pub(crate) fn finish(mut self) -> io::Result<W> {
         self.end_count()?;
         self.out.flush()?;
         Ok(self.out)

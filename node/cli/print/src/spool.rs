@@ -18,7 +18,7 @@ use super::PrintError;
 /// Size of the buffer through which frames are read.
 const BUFFER_BYTES: usize = 128 << 10;
 
-pub enum Entry<'a> {
+pub(crate) enum Entry<'a> {
     /// Repository, path and matching lines of a file.
     File([&'a [u8]; 3]),
     Result(&'a SearchResult),
@@ -84,7 +84,7 @@ impl SpooledAnswer {
     }
 
     /// Passes on the results of an answer in either format.
-    pub fn entries(
+    pub(crate) fn entries(
         &mut self,
         mut take: impl FnMut(Entry<'_>) -> Result<(), PrintError>,
     ) -> Result<(), PrintError> {

@@ -34,7 +34,7 @@ async fn instead_of(client: &Client, typed: &Query) -> Option<Query> {
 }
 
 /// Returns the query to count, so that the numbers agree with a search. JSON is always that of the typed query.
-pub async fn counted(client: &Client, typed: &Query, is_json: bool) -> Query {
+pub(crate) async fn counted(client: &Client, typed: &Query, is_json: bool) -> Query {
     if !is_json && let Some(shown) = instead_of(client, typed).await {
         note(&format!("counting the query that a search shows: {}", shown.text()));
         return shown;
@@ -43,7 +43,7 @@ pub async fn counted(client: &Client, typed: &Query, is_json: bool) -> Query {
 }
 
 /// An alert may wait for text that no file has yet, so its query is never replaced.
-pub async fn note_watched(client: &Client, typed: &str) {
+pub(crate) async fn note_watched(client: &Client, typed: &str) {
     if let Some(shown) = instead_of(client, &typed_query(typed)).await {
         let cause = "the alert watches the query as typed, but a search shows the results of";
         note(&format!("{cause}: {}", shown.text()));

@@ -20,17 +20,17 @@ use tokio_util::sync::CancellationToken;
 /// How long an idle client has to confirm the end of its connection, as HTTP/2 asks it to.
 const CLOSE_GRACE: Duration = Duration::from_millis(500);
 /// A client that reads nothing of its last response for this long is treated as idle.
-pub const STALL_GRACE: Duration = Duration::from_secs(15);
+pub(crate) const STALL_GRACE: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy)]
-pub struct Timeouts {
+pub(crate) struct Timeouts {
     pub head: Duration,
     pub idle: Duration,
 }
 
 /// What a connection does, and since when.
 #[derive(Clone, Copy)]
-pub enum Phase {
+pub(crate) enum Phase {
     /// The first request has not arrived, or a part of a later one's head has.
     Head(Instant),
     Answering,
@@ -39,7 +39,7 @@ pub enum Phase {
     Idle(Instant),
 }
 
-pub struct Activity {
+pub(crate) struct Activity {
     /// Closes the connection once its running requests are answered.
     pub closing: CancellationToken,
     state: Mutex<State>,
@@ -56,7 +56,7 @@ struct State {
 }
 
 impl Activity {
-    pub fn new(closing: CancellationToken) -> Arc<Self> {
+    pub(crate) fn new(closing: CancellationToken) -> Arc<Self> {
         let now = Instant::now();
         let state = State {
             requests: 0,
@@ -69,7 +69,7 @@ impl Activity {
         Arc::new(Self { closing, state: Mutex::new(state) })
     }
 
-    pub fn phase(&self) -> Phase {
+    pub(crate) fn phase(&self) -> Phase {
         let state = self.state.lock();
         match (state.blocked_since, state.head_since) {
             _ if state.requests > 0 => Phase::Answering,
@@ -80,7 +80,7 @@ impl Activity {
         }
     }
 
-    pub fn begin_request(self: &Arc<Self>, version: Version) -> RunningRequest {
+    pub(crate) fn begin_request(self: &Arc<Self>, version: Version) -> RunningRequest {
         let mut state = self.state.lock();
         state.requests += 1;
         (state.head_since, state.is_http2) = (None, version == Version::HTTP_2);
@@ -88,7 +88,7 @@ impl Activity {
     }
 
     /// Returns when the connection is to be dropped. An idle one first gets the chance to close in order.
-    pub async fn expired(&self, timeouts: Timeouts) {
+    pub(crate) async fn expired(&self, timeouts: Timeouts) {
         while !self.closing.is_cancelled() {
             // No phase that begins later can end before `soon`, so requests need not wake this future.
             let now = Instant::now();
@@ -134,7 +134,7 @@ impl Activity {
     }
 }
 
-pub struct RunningRequest(Arc<Activity>);
+pub(crate) struct RunningRequest(Arc<Activity>);
 
 impl Drop for RunningRequest {
     fn drop(&mut self) {
@@ -146,7 +146,10 @@ impl Drop for RunningRequest {
 
 impl RunningRequest {
     /// Returns the body of the response, whose end is the end of this request.
-    pub fn watch(self, body: Body) -> impl HttpBody<Data = Bytes, Error = axum::Error> + Send {
+    pub(crate) fn watch(
+        self,
+        body: Body,
+    ) -> impl HttpBody<Data = Bytes, Error = axum::Error> + Send {
         Mapped::new(body, move |frame, _| Some(frame?.map_data(|bytes| self.watch_chunk(bytes))))
     }
 
@@ -177,11 +180,11 @@ impl Drop for Chunk {
 }
 
 /// Any stream, so that hyper's server is compiled only once.
-pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-pub struct WatchedStream {
+pub(crate) struct WatchedStream {
     pub stream: Box<dyn Connection>,
     pub activity: Arc<Activity>,
 }

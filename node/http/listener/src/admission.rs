@@ -22,7 +22,7 @@ use crate::overflow::{self, OverLimit};
 ///
 /// A stopping node closes each connection after its next response, so that clients switch to other nodes before the
 /// remaining connections are cut. HTTP/2 has a frame for this purpose.
-pub async fn run(state: &Node, request: Request, next: Next) -> Response {
+pub(crate) async fn run(state: &Node, request: Request, next: Next) -> Response {
     let is_http_1 = request.version() <= Version::HTTP_11;
     let is_over_limit = request.extensions().get::<OverLimit>().is_some();
     let mut response = match check(state, &request, is_over_limit) {

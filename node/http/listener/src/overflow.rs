@@ -4,12 +4,12 @@
 use aeterna_node_request::problem::Problem;
 
 #[derive(Clone, Copy, Debug)]
-pub struct OverLimit;
+pub(crate) struct OverLimit;
 
 const EXEMPT_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", "/internal/shutdown"];
 
 /// Refuses a request on such a connection, unless its path is exempt.
-pub fn check(path: &str) -> Result<(), Problem> {
+pub(crate) fn check(path: &str) -> Result<(), Problem> {
     if EXEMPT_PATHS.contains(&path) {
         return Ok(());
     }

@@ -17,14 +17,14 @@ const EXTRA_CONNECTIONS: usize = 32;
 /// A connection that has not sent a whole head in this time loses its slot like an idle one.
 const HEAD_GRACE: Duration = Duration::from_secs(2);
 
-pub struct Slots {
+pub(crate) struct Slots {
     usual: Arc<Semaphore>,
     extra: Arc<Semaphore>,
     holders: Mutex<HashMap<u64, Holder>>,
     next_id: AtomicU64,
 }
 
-pub struct Slot {
+pub(crate) struct Slot {
     _permit: OwnedSemaphorePermit,
     is_extra: bool,
 }
@@ -48,7 +48,7 @@ impl Holder {
 }
 
 /// Frees a connection's slot when it is dropped.
-pub struct Admitted {
+pub(crate) struct Admitted {
     slots: Arc<Slots>,
     id: u64,
     pub is_extra: bool,
@@ -61,7 +61,7 @@ impl Drop for Admitted {
 }
 
 impl Slots {
-    pub fn new(connections: usize) -> Arc<Self> {
+    pub(crate) fn new(connections: usize) -> Arc<Self> {
         Arc::new(Self {
             usual: Arc::new(Semaphore::new(connections)),
             extra: Arc::new(Semaphore::new(EXTRA_CONNECTIONS)),
@@ -71,7 +71,7 @@ impl Slots {
     }
 
     /// Waits for a free slot. Further connections wait in the system's backlog.
-    pub async fn next(&self) -> Option<Slot> {
+    pub(crate) async fn next(&self) -> Option<Slot> {
         let (usual, extra) = (Arc::clone(&self.usual), Arc::clone(&self.extra));
         let (permit, is_extra) = tokio::select! {
             biased;
@@ -82,7 +82,7 @@ impl Slots {
     }
 
     /// Exchanges an extra slot for a regular one if possible. A displaced connection has the extra one while it closes.
-    pub fn admit(self: &Arc<Self>, mut slot: Slot, activity: Arc<Activity>) -> Admitted {
+    pub(crate) fn admit(self: &Arc<Self>, mut slot: Slot, activity: Arc<Activity>) -> Admitted {
         let mut holders = self.holders.lock();
         if slot.is_extra {
             if let Ok(permit) = Arc::clone(&self.usual).try_acquire_owned() {
@@ -97,7 +97,7 @@ impl Slots {
     }
 
     /// Closes all idle connections, to free their file descriptors.
-    pub fn close_unused(&self) {
+    pub(crate) fn close_unused(&self) {
         for holder in self.holders.lock().values().filter(|one| one.unused_since().is_some()) {
             holder.activity.closing.cancel();
         }

@@ -76,7 +76,7 @@ impl Tls {
     }
 
     /// Performs the handshake. The caller must set a deadline.
-    pub async fn accept(
+    pub(crate) async fn accept(
         &self,
         stream: TcpStream,
         is_http1_only: bool,

@@ -11,12 +11,12 @@ use axum::http::header::CONNECTION;
 use axum::http::{HeaderMap, HeaderValue, Request, Version};
 use hyper::body::Incoming;
 
-pub struct BodyWatch {
+pub(crate) struct BodyWatch {
     is_read: Option<Arc<AtomicBool>>,
 }
 
 impl BodyWatch {
-    pub fn start(request: Request<Incoming>) -> (Request<Body>, Self) {
+    pub(crate) fn start(request: Request<Incoming>) -> (Request<Body>, Self) {
         if request.version() == Version::HTTP_2 || request.body().is_end_stream() {
             return (request.map(Body::new), Self { is_read: None });
         }
@@ -29,7 +29,7 @@ impl BodyWatch {
         (request.map(|body| Body::new(Mapped::new(body, note))), watch)
     }
 
-    pub fn close_if_unread(self, response: &mut HeaderMap) {
+    pub(crate) fn close_if_unread(self, response: &mut HeaderMap) {
         if self.is_read.is_some_and(|is_read| !is_read.load(Ordering::Relaxed)) {
             response.insert(CONNECTION, HeaderValue::from_static("close"));
         }

@@ -34,7 +34,7 @@ const MAX_NAME_CHARS: usize = 100;
     (status = 403, description = "An administrator paused the caller's alert with this query"),
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
-pub async fn create(
+pub(super) async fn create(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<AlertRequest>,
@@ -81,7 +81,7 @@ pub async fn create(
     (status = 404, description = "The caller has no such alert"),
     (status = 409, description = "The name is taken"),
 ))]
-pub async fn change(
+pub(super) async fn change(
     call: Call,
     _: NoParameters,
     JsonBody(change): JsonBody<AlertChange>,

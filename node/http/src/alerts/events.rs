@@ -36,7 +36,7 @@ const TEST_DELIVERIES: u32 = 200;
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct NewestParameters {
+pub(super) struct NewestParameters {
     /// Number of the newest entries to look at, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
@@ -70,7 +70,7 @@ pub(super) async fn visible<T>(
     (status = 200, body = AlertEventList),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn events(
+pub(super) async fn events(
     call: Call,
     State(alerts): State<Arc<Alerts>>,
     Parameters(parameters): Parameters<NewestParameters>,
@@ -108,7 +108,7 @@ async fn stale_note(call: &Call, query: &str) -> Result<Option<String>, Problem>
     (status = 200, body = AlertDeliveryList),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn deliveries(
+pub(super) async fn deliveries(
     call: Call,
     Parameters(parameters): Parameters<NewestParameters>,
 ) -> Result<Json<AlertDeliveryList>, Problem> {
@@ -126,7 +126,7 @@ pub async fn deliveries(
     (status = 404, description = "The caller has no such alert"),
     (status = 429, description = "The caller has sent too many test messages"),
 ))]
-pub async fn test(
+pub(super) async fn test(
     call: Call,
     State(alerts): State<Arc<Alerts>>,
     _: NoParameters,

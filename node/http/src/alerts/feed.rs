@@ -28,7 +28,7 @@ const MAX_ENTRIES: u32 = 50;
 /// Unknown parameters are accepted, since feed readers add some to bypass caches.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub struct FeedParameters {
+pub(crate) struct FeedParameters {
     /// The secret from the feed's URL.
     #[param(value_type = String)]
     token: Secret,
@@ -93,7 +93,7 @@ async fn visible_events(
     (status = 200, description = "An Atom feed", content_type = "application/atom+xml"),
     (status = 404, description = "There is no such feed, or the token is wrong"),
 ))]
-pub async fn feed(
+pub(crate) async fn feed(
     State(state): State<Arc<ServerState>>,
     State(alerts): State<Arc<Alerts>>,
     Path(id): Path<String>,

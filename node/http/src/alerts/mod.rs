@@ -30,7 +30,7 @@ const AUDITED_AS: &str = "ManageAlerts";
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct AlertParameters {
+pub(crate) struct AlertParameters {
     /// List the alerts of the whole tenant, which needs the action `ManageTokens`. Default: only
     /// the caller's.
     all: Option<bool>,
@@ -134,7 +134,7 @@ async fn record(
     (status = 200, body = AlertList),
     (status = 403, description = "The caller may not list everyone's alerts"),
 ))]
-pub async fn list(
+pub(crate) async fn list(
     call: Call,
     Parameters(parameters): Parameters<AlertParameters>,
 ) -> Result<Json<AlertList>, Problem> {
@@ -164,7 +164,7 @@ pub async fn list(
     (status = 200, body = SavedAlert),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+pub(crate) async fn show(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
     let alert = managed(&call).await?;
     described(&call, alert).await.map(Json)
 }
@@ -175,7 +175,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Probl
     (status = 200, body = SavedAlert),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn pause(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+pub(crate) async fn pause(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
     check_may_change(&call)?;
     let alert = managed(&call).await?;
     let (id, is_own) = (alert.id, alert.owner == call.caller.principal);
@@ -200,7 +200,7 @@ pub async fn pause(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Prob
     (status = 403, description = "An administrator paused the alert"),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn resume(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+pub(crate) async fn resume(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
     let Call { state, caller, .. } = &call;
     check_may_change(&call)?;
     let channels = own_channels(&call).await?;
@@ -236,7 +236,7 @@ pub async fn resume(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Pro
     (status = 403, description = "An administrator paused the alert"),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     check_may_change(&call)?;
     let alert = managed(&call).await?;
     let id = alert.id;

@@ -26,7 +26,7 @@ const RESULTS: u64 = 30;
 
 /// A GraphQL request.
 #[derive(Debug, Deserialize, ToSchema)]
-pub struct Question {
+pub(crate) struct Question {
     /// The GraphQL document.
     query: String,
     /// Values of the document's variables.
@@ -36,7 +36,7 @@ pub struct Question {
 
 /// The variables of `src search`.
 #[derive(Debug, Default, Deserialize, ToSchema)]
-pub struct Variables {
+pub(crate) struct Variables {
     /// The query, in Sourcegraph's language.
     #[serde(default)]
     query: Option<String>,
@@ -46,7 +46,7 @@ pub struct Variables {
 #[utoipa::path(post, path = "/.api/graphql", tag = "sourcegraph", request_body = Question, responses(
     (status = 200, description = "`data`, or `errors`", body = Value),
 ))]
-pub async fn sourcegraph_graphql(
+pub(crate) async fn sourcegraph_graphql(
     by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     JsonBody(question): JsonBody<Question>,

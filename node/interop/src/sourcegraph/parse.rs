@@ -15,7 +15,7 @@ use crate::zoekt::regex;
 const MAX_DEPTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PatternType {
+pub(super) enum PatternType {
     /// Each word is a separate literal.
     Keyword,
     /// All words form one literal, except for regular expressions between slashes.
@@ -27,7 +27,7 @@ pub enum PatternType {
 }
 
 impl PatternType {
-    pub fn from_name(name: &str) -> Result<Self, String> {
+    pub(crate) fn from_name(name: &str) -> Result<Self, String> {
         match name.to_ascii_lowercase().as_str() {
             "keyword" => Ok(Self::Keyword),
             "standard" => Ok(Self::Standard),
@@ -50,7 +50,7 @@ impl PatternType {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Search {
+pub(super) struct Search {
     pub query: Query,
     /// Options in this server's language, such as `type:symbol`.
     pub options: Vec<Setting>,
@@ -59,7 +59,7 @@ pub struct Search {
 
 impl Search {
     /// Translates the search, with a limit on documents. Fails if its options exclude each other.
-    pub fn tree(&self, documents: u64) -> Result<Tree, QueryError> {
+    pub(crate) fn tree(&self, documents: u64) -> Result<Tree, QueryError> {
         let options = self.options.iter().map(|one| (one.qualifier, one.value.as_str()));
         let mut tree = Tree::with_options(self.query.node(), options, &Linguist)?;
         tree.options.count = Some(match self.count {
@@ -73,7 +73,7 @@ impl Search {
 }
 
 /// Parses a query; `default` applies without `patternType:`. An error is a message for the user.
-pub fn parse(input: &str, default: PatternType) -> Result<Search, String> {
+pub(super) fn parse(input: &str, default: PatternType) -> Result<Search, String> {
     let kind = PatternType::of_query(input)?.unwrap_or(default);
     let mut read = tokens(input, kind, Parentheses::Group)?;
     if !is_balanced(&read) {
@@ -288,7 +288,7 @@ fn source(text: &str, is_regex: bool) -> String {
     if is_regex { text.to_owned() } else { regex::quoted(text) }
 }
 
-pub fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
+pub(crate) fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
     match text {
         "" => Query::All,
         _ => Query::Pattern(Pattern { scope, source: source(text, is_regex), case: None }),

@@ -43,7 +43,7 @@ const NAMES: [(&str, &[&str]); 27] = [
 /// Hosts that prefix repository names in Sourcegraph. Names on this server may lack them.
 const HOSTS: [&str; 3] = ["github.com/", "gitlab.com/", "bitbucket.org/"];
 
-pub enum Meaning {
+pub(crate) enum Meaning {
     OfRepositories(Query),
     OfRevisions(Query),
     OfDocuments(Query),
@@ -56,12 +56,12 @@ pub enum Meaning {
 
 /// An option in this server's language, such as `type:symbol`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Setting {
+pub(super) struct Setting {
     pub qualifier: Qualifier,
     pub value: String,
 }
 
-pub fn name_of(name: &str) -> Option<&'static str> {
+pub(crate) fn name_of(name: &str) -> Option<&'static str> {
     let is_it = |other: &str| other.eq_ignore_ascii_case(name);
     let found =
         NAMES.iter().find(|(full, others)| is_it(full) || others.iter().any(|other| is_it(other)));
@@ -69,7 +69,7 @@ pub fn name_of(name: &str) -> Option<&'static str> {
 }
 
 /// Translates a qualifier. Fails if it has no equivalent here.
-pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, String> {
+pub(crate) fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, String> {
     let all = Meaning::OfRepositories(Query::All);
     let is_regex = kind == PatternType::Regexp;
     let lower = value.to_ascii_lowercase();

@@ -4,7 +4,7 @@ use super::parse::PatternType;
 use super::qualifiers::name_of;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Parentheses {
+pub(super) enum Parentheses {
     /// Parentheses form groups, except within a pattern.
     Group,
     /// Parentheses are text, as they are not balanced.
@@ -12,7 +12,7 @@ pub enum Parentheses {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Token {
+pub(super) enum Token {
     Open,
     Close,
     And,
@@ -32,7 +32,7 @@ pub enum Token {
 }
 
 /// Splits a query into tokens. Fails if a quoted value is not closed.
-pub fn tokens(
+pub(super) fn tokens(
     input: &str,
     kind: PatternType,
     parentheses: Parentheses,

@@ -4,14 +4,14 @@ use aeterna_index::search::{Relation, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchResult};
 
 #[derive(Default)]
-pub struct Tally {
+pub(crate) struct Tally {
     repositories: u64,
     /// Matches in paths, without the first of each path.
     repeated: u64,
 }
 
 impl Tally {
-    pub fn add(&mut self, result: &SearchResult) {
+    pub(crate) fn add(&mut self, result: &SearchResult) {
         match result.kind {
             ResultType::Repository => self.repositories += 1,
             ResultType::Path => self.repeated += result.match_count.saturating_sub(1),
@@ -19,7 +19,7 @@ impl Tally {
         }
     }
 
-    pub fn matches(&self, response: &SearchOutcome) -> u64 {
+    pub(crate) fn matches(&self, response: &SearchOutcome) -> u64 {
         let counts = &response.counts;
         if self.repositories > 0 {
             return self.repositories;
@@ -29,7 +29,7 @@ impl Tally {
     }
 
     /// Returns whether there may be more matches than [`Self::matches`] counts.
-    pub fn is_lower_bound(&self, response: &SearchOutcome) -> bool {
+    pub(crate) fn is_lower_bound(&self, response: &SearchOutcome) -> bool {
         let counts = [response.counts.matches, response.counts.documents];
         self.repositories > 0 && response.next.is_some()
             || counts.iter().any(|count| count.relation == Relation::GreaterOrEqual)

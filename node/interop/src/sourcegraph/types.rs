@@ -14,7 +14,7 @@ use super::page_of;
 /// A result, as an element of a `matches` event.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(tag = "type", rename_all = "lowercase")]
-pub enum Found {
+pub(crate) enum Found {
     /// A file with matches in its content.
     Content {
         #[serde(flatten)]
@@ -50,7 +50,7 @@ pub enum Found {
 /// The location of a matching file.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FoundFile {
+pub(crate) struct FoundFile {
     path: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     path_matches: Vec<FoundRange>,
@@ -65,7 +65,7 @@ pub struct FoundFile {
 /// Adjacent lines with matches.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FoundChunk {
+pub(crate) struct FoundChunk {
     /// The lines, without the last line end.
     content: String,
     content_start: Location,
@@ -74,7 +74,7 @@ pub struct FoundChunk {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FoundLine {
+pub(crate) struct FoundLine {
     /// The line, without its end.
     pub line: String,
     /// 0-based line number.
@@ -84,13 +84,13 @@ pub struct FoundLine {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
-pub struct FoundRange {
+pub(crate) struct FoundRange {
     start: Location,
     end: Location,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
-pub struct Location {
+pub(super) struct Location {
     /// 0-based byte offset in the file.
     offset: u64,
     line: u32,
@@ -99,7 +99,7 @@ pub struct Location {
 
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FoundSymbol {
+pub(crate) struct FoundSymbol {
     /// URL of the definition's page, relative to the server's URL.
     url: String,
     name: String,
@@ -128,7 +128,7 @@ impl From<&Range> for FoundRange {
 impl Found {
     /// Converts a result, with its content in chunks or in lines. `others` are further files that the same commit
     /// changed.
-    pub fn new(result: SearchResult, others: &[SearchResult], in_chunks: bool) -> Self {
+    pub(crate) fn new(result: SearchResult, others: &[SearchResult], in_chunks: bool) -> Self {
         if let Some(change) = &result.change {
             let page = page_of(&result);
             return Self::Commit { commit: FoundCommit::new(&result, others, change, &page) };
@@ -155,7 +155,7 @@ impl Found {
 
     /// Keeps at most `most` matches, and returns their number. A result without matches counts as
     /// one.
-    pub fn shorten(&mut self, most: u64) -> u64 {
+    pub(crate) fn shorten(&mut self, most: u64) -> u64 {
         let mut left = usize::try_from(most).unwrap_or(usize::MAX);
         let before = left;
         match self {
@@ -233,7 +233,7 @@ fn without_end(text: &str) -> &str {
 }
 
 /// Returns the lines of a chunk that have matches. A match over several lines is split.
-pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
+pub(crate) fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
     let mut found = Vec::new();
     for (number, line) in (chunk.start.line..).zip(chunk.content.split_inclusive('\n')) {
         let line = without_end(line);
@@ -271,7 +271,7 @@ pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
 /// The progress or outcome of a search.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Progress {
+pub(super) struct Progress {
     /// Whether this is the final progress event.
     pub done: bool,
     /// Number of repositories with results.
@@ -285,7 +285,7 @@ pub struct Progress {
 
 /// A reason why the results are incomplete.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct LeftOut {
+pub(super) struct LeftOut {
     /// Stable code, for programs.
     pub reason: String,
     pub title: String,
@@ -297,7 +297,7 @@ pub struct LeftOut {
 /// Advice on the query, or the reason why it was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct SourcegraphAlert {
+pub(crate) struct SourcegraphAlert {
     pub title: String,
     pub description: String,
     /// Always empty, as this server's rewrites are in another query language.
@@ -306,12 +306,12 @@ pub struct SourcegraphAlert {
 }
 
 impl SourcegraphAlert {
-    pub fn new(title: impl Into<String>, description: impl Into<String>) -> Self {
+    pub(crate) fn new(title: impl Into<String>, description: impl Into<String>) -> Self {
         Self { title: title.into(), description: description.into(), proposed_queries: [] }
     }
 
     /// Takes the first message as the title, and the others as the description.
-    pub fn of_messages(mut messages: impl Iterator<Item = String>) -> Option<Self> {
+    pub(crate) fn of_messages(mut messages: impl Iterator<Item = String>) -> Option<Self> {
         let title = messages.next()?;
         Some(Self::new(title, messages.collect::<Vec<_>>().join("\n")))
     }
@@ -320,7 +320,7 @@ impl SourcegraphAlert {
 /// A filter that narrows the results.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Filter {
+pub(super) struct Filter {
     /// The qualifier to add to the query.
     pub value: String,
     /// The qualifier's value, for display.
@@ -334,14 +334,18 @@ pub struct Filter {
 }
 
 /// Returns whether two results are files that one commit changed, which Sourcegraph reports together.
-pub fn is_of_same_diff(one: &SearchResult, other: &SearchResult) -> bool {
+pub(crate) fn is_of_same_diff(one: &SearchResult, other: &SearchResult) -> bool {
     [one.kind, other.kind] == [ResultType::Diff; 2]
         && (&one.repository, &one.commit) == (&other.repository, &other.commit)
 }
 
 /// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
 /// selects.
-pub fn in_graphql(result: &SearchResult, others: &[SearchResult], content: Option<&str>) -> Value {
+pub(crate) fn in_graphql(
+    result: &SearchResult,
+    others: &[SearchResult],
+    content: Option<&str>,
+) -> Value {
     let page = page_of(result);
     if let Some(change) = &result.change {
         return commits::in_graphql(result, others, change, &page);

@@ -32,7 +32,7 @@ use super::{Requester, answer, message, names_of, refused};
     request_body(content = String, content_type = "application/grpc"), responses(
     (status = 200, description = "Messages, and the status in a trailer", content_type = "application/grpc"),
 ))]
-pub async fn zoekt_grpc(
+pub(crate) async fn zoekt_grpc(
     by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     request: Request,
@@ -116,7 +116,7 @@ pub(super) fn notes(reply: &ZoektReply) -> MetadataMap {
     metadata
 }
 
-pub fn status(problem: Problem) -> Status {
+pub(crate) fn status(problem: Problem) -> Status {
     let code = match problem.status() {
         StatusCode::UNAUTHORIZED => Code::Unauthenticated,
         StatusCode::FORBIDDEN => Code::PermissionDenied,

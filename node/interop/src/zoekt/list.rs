@@ -21,7 +21,7 @@ use super::{
     (status = 400, body = ZoektError),
     (status = 429, body = ZoektError),
 ))]
-pub async fn zoekt_list(by: Requester, body: Result<Bytes, BytesRejection>) -> Response {
+pub(crate) async fn zoekt_list(by: Requester, body: Result<Bytes, BytesRejection>) -> Response {
     answered(async { run(&by, &body_of(body)?).await }.await, |reply| {
         aeterna_node_api::json(&reply)
     })
@@ -36,7 +36,7 @@ async fn run(by: &Requester, body: &[u8]) -> Result<ZoektListReply, Problem> {
     list(by, parse::parse(&asked.q).map_err(refused)?, as_map).await
 }
 
-pub async fn list(
+pub(crate) async fn list(
     by: &Requester,
     mut query: Query,
     as_map: bool,

@@ -16,7 +16,7 @@ use super::query::{Case, Pattern, Query, all_of, any_of, filter, not, repositori
 use super::regex;
 
 /// Returns the repository ids in a query. Fails if they cannot be decoded, or are too many.
-pub fn ids_in(query: &Q) -> Result<BTreeSet<u32>, String> {
+pub(crate) fn ids_in(query: &Q) -> Result<BTreeSet<u32>, String> {
     let mut ids = BTreeSet::new();
     let mut count = 0;
     // A few bytes of a bitmap can stand for thousands of ids.
@@ -60,7 +60,7 @@ fn ids_of(bitmap: &[u8]) -> Result<impl Iterator<Item = u32> + use<>, String> {
 
 /// Converts a query. `names` maps its ids to the repositories that the caller may find. Fails on
 /// terms without an equivalent here.
-pub fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, String> {
+pub(super) fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, String> {
     let each = |children: Vec<Q>| {
         children.into_iter().map(|child| read(child, names)).collect::<Result<Vec<_>, _>>()
     };

@@ -65,7 +65,7 @@ const FIELDS: [(&str, &str); 18] = [
 ];
 
 /// Parses a query. An error is a message for the user.
-pub fn parse(input: &str) -> Result<Query, String> {
+pub(super) fn parse(input: &str) -> Result<Query, String> {
     let mut parser = Parser { rest: input, depth: 0 };
     let query = parser.list()?;
     match parser.rest {
@@ -296,19 +296,19 @@ fn complete(source: &str) -> Result<(), String> {
 }
 
 /// An unknown language matches nothing.
-pub fn language(name: &str) -> Query {
+pub(super) fn language(name: &str) -> Query {
     match Language::from_name(name) {
         Some(language) => filter(Filter::Language(language.name())),
         None => Query::Nothing,
     }
 }
 
-pub fn repository(source: &str) -> Query {
+pub(super) fn repository(source: &str) -> Query {
     repositories_like(format!("(?-i){}", regex::translated(source)))
 }
 
 /// Matches branches whose names contain `part`; `HEAD` is the default branch.
-pub fn branch(part: &str, is_whole: bool) -> Query {
+pub(crate) fn branch(part: &str, is_whole: bool) -> Query {
     let is_possible = |c: char| !c.is_whitespace() && !c.is_control() && !r"~^:?*[\".contains(c);
     match part {
         "" => Query::All,

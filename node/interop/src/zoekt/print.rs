@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 /// Zoekt's other parameters only fill the search form of its page, and are ignored.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub struct PrintParameters {
+pub(crate) struct PrintParameters {
     /// Name of the repository.
     r: String,
     /// Path of the file.
@@ -35,7 +35,7 @@ pub struct PrintParameters {
     (status = 200, description = "A page, or with `format=raw` the file", body = String, content_type = "text/html"),
     (status = 404, description = "There is no such file, or the caller may not read it"),
 ))]
-pub async fn zoekt_print(
+pub(crate) async fn zoekt_print(
     Authorized { caller, .. }: Authorized,
     Extension(Routes(api)): Extension<Routes>,
     Parameters(asked): Parameters<PrintParameters>,

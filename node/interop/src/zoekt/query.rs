@@ -14,7 +14,7 @@ use super::regex;
 const NO_NAME: &str = r"[^\s\S]";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Query {
+pub(crate) enum Query {
     All,
     Nothing,
     And(Vec<Query>),
@@ -31,7 +31,7 @@ pub enum Query {
 
 /// A regular expression in Go's syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pattern {
+pub(crate) struct Pattern {
     pub scope: Scope,
     pub source: String,
     /// `None` if no `case:` applies.
@@ -39,33 +39,33 @@ pub struct Pattern {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Case {
+pub(crate) enum Case {
     Yes,
     No,
     /// Case matters for patterns with capital letters.
     Auto,
 }
 
-pub fn filter(filter: Filter) -> Query {
+pub(crate) fn filter(filter: Filter) -> Query {
     Query::Filter(Node::Filter(filter))
 }
 
 /// Matches the repositories whose names match a regular expression in this server's syntax.
-pub fn repositories_like(source: String) -> Query {
+pub(crate) fn repositories_like(source: String) -> Query {
     filter(Filter::Repository(NameMatch::Regex(source)))
 }
 
-pub fn revision(name: &str) -> Query {
+pub(crate) fn revision(name: &str) -> Query {
     filter(Filter::Revision(NameMatch::Exact(name.to_owned())))
 }
 
 /// Matches the repositories that a search has found, however many they are.
-pub fn found_repositories(names: RepositoryNames) -> Query {
+pub(crate) fn found_repositories(names: RepositoryNames) -> Query {
     if names.is_empty() { Query::Nothing } else { filter(Filter::Repositories(names)) }
 }
 
 /// Matches the repositories with exactly these names.
-pub fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
+pub(crate) fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
     let names: Vec<String> =
         names.into_iter().map(|name| regex::translated(&format!(r"\Q{name}\E"))).collect();
     match names.is_empty() {
@@ -74,7 +74,7 @@ pub fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
     }
 }
 
-pub fn all_of(parts: Vec<Query>) -> Query {
+pub(crate) fn all_of(parts: Vec<Query>) -> Query {
     if parts.contains(&Query::Nothing) {
         return Query::Nothing;
     }
@@ -86,7 +86,7 @@ pub fn all_of(parts: Vec<Query>) -> Query {
     }
 }
 
-pub fn any_of(parts: impl Iterator<Item = Query>) -> Query {
+pub(crate) fn any_of(parts: impl Iterator<Item = Query>) -> Query {
     let mut parts: Vec<Query> = parts.filter(|part| *part != Query::Nothing).collect();
     if parts.contains(&Query::All) {
         return Query::All;
@@ -98,7 +98,7 @@ pub fn any_of(parts: impl Iterator<Item = Query>) -> Query {
     }
 }
 
-pub fn not(query: Query) -> Query {
+pub(crate) fn not(query: Query) -> Query {
     match query {
         Query::All => Query::Nothing,
         Query::Nothing => Query::All,
@@ -109,7 +109,7 @@ pub fn not(query: Query) -> Query {
 
 impl Query {
     /// Applies `case` to every pattern that does not have its own `case:`.
-    pub fn set_case(&mut self, case: Case) {
+    pub(crate) fn set_case(&mut self, case: Case) {
         match self {
             Self::All | Self::Nothing | Self::Filter(_) => {}
             Self::Pattern(pattern) => _ = pattern.case.get_or_insert(case),
@@ -122,7 +122,7 @@ impl Query {
 
     /// Returns an innermost `type:repo`, which the caller replaces by the repositories that it
     /// finds.
-    pub fn find_repositories(&mut self) -> Option<&mut Self> {
+    pub(crate) fn find_repositories(&mut self) -> Option<&mut Self> {
         let is_innermost = match self {
             Self::Repositories(part) => !part.has_repositories(),
             _ => false,
@@ -151,12 +151,12 @@ impl Query {
     }
 
     /// Returns whether only file names are wanted. A nested `type:file` only selects documents.
-    pub fn wants_names(&self) -> bool {
+    pub(crate) fn wants_names(&self) -> bool {
         matches!(self, Self::Names(_))
     }
 
     /// Translates the query. Each `type:repo` must have been replaced before.
-    pub fn node(&self) -> Node {
+    pub(crate) fn node(&self) -> Node {
         let each = |parts: &[Self]| parts.iter().map(Self::node).collect();
         match self {
             Self::All => Node::All,
@@ -171,7 +171,7 @@ impl Query {
     }
 
     /// Adds a condition. An outer `type:file` stays outermost.
-    pub fn restrict(&mut self, other: Self) {
+    pub(crate) fn restrict(&mut self, other: Self) {
         let inner = match self {
             Self::Names(inner) => &mut **inner,
             query => query,

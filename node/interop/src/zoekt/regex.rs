@@ -13,7 +13,7 @@ const CLASSES_WITH_CAPITALS: [&str; 5] =
 /// Translates an expression for the `regex` crate. The result has no spaces, bare slashes or
 /// trailing backslash, so it can stand between slashes in a query. An invalid expression stays
 /// invalid.
-pub fn translated(source: &str) -> String {
+pub(crate) fn translated(source: &str) -> String {
     let mut written = String::with_capacity(source.len() + 16);
     let mut rest = source;
     while let Some(c) = rest.chars().next() {
@@ -40,7 +40,7 @@ pub fn translated(source: &str) -> String {
 }
 
 /// Returns the text that an expression matches, or `None` if the expression is not a plain literal.
-pub fn text_of(source: &str) -> Option<String> {
+pub(crate) fn text_of(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
     let mut characters = source.chars();
     while let Some(c) = characters.next() {
@@ -53,7 +53,7 @@ pub fn text_of(source: &str) -> Option<String> {
     Some(text)
 }
 
-pub fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
     for c in text.chars() {
         if c.is_ascii_punctuation() {
@@ -66,7 +66,7 @@ pub fn quoted(text: &str) -> String {
 
 /// Returns whether `case:auto` is case-sensitive. Zoekt looks for ASCII capitals in the parsed
 /// expression, where `\w` has some and `\W` has none.
-pub fn has_capitals(source: &str) -> bool {
+pub(crate) fn has_capitals(source: &str) -> bool {
     if CLASSES_WITH_CAPITALS.iter().any(|class| source.contains(class)) {
         return true;
     }

@@ -31,7 +31,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 
 /// Streams messages of files in rank order, then one with the statistics. Dropping the stream
 /// cancels the search.
-pub async fn stream(
+pub(super) async fn stream(
     by: &Requester,
     api: &InProcess,
     query: Query,

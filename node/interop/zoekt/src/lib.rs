@@ -115,7 +115,7 @@ pub struct ZoektFile {
 
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektLine {
+struct ZoektLine {
     #[schema(value_type = String)]
     line: Base64,
     line_start: u64,
@@ -136,7 +136,7 @@ pub struct ZoektLine {
 /// A match in a line.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektFragment {
+struct ZoektFragment {
     line_offset: u64,
     offset: u64,
     match_length: u64,
@@ -145,7 +145,7 @@ pub struct ZoektFragment {
 
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektSymbol {
+struct ZoektSymbol {
     sym: String,
     kind: String,
     parent: String,
@@ -155,7 +155,7 @@ pub struct ZoektSymbol {
 /// Adjacent lines with matches.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektChunk {
+struct ZoektChunk {
     debug_score: String,
     #[schema(value_type = String)]
     content: Base64,
@@ -169,14 +169,14 @@ pub struct ZoektChunk {
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektRange {
+struct ZoektRange {
     start: ZoektLocation,
     end: ZoektLocation,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektLocation {
+struct ZoektLocation {
     byte_offset: u64,
     line_number: u64,
     column: u64,

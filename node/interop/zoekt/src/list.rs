@@ -72,7 +72,7 @@ pub struct ZoektList {
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektListed {
+pub(crate) struct ZoektListed {
     repository: ZoektRepository,
     index_metadata: ZoektIndexMetadata,
     stats: ZoektRepoStats,
@@ -81,7 +81,7 @@ pub struct ZoektListed {
 /// The short form of a repository, used in `ReposMap`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektMinimal {
+pub(crate) struct ZoektMinimal {
     has_symbols: bool,
     branches: Vec<ZoektBranch>,
     index_time_unix: i64,
@@ -90,7 +90,7 @@ pub struct ZoektMinimal {
 /// An indexed branch or tag.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektBranch {
+pub(crate) struct ZoektBranch {
     name: String,
     /// Commit id of the branch or tag.
     version: String,
@@ -98,7 +98,7 @@ pub struct ZoektBranch {
 
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektRepository {
+pub(crate) struct ZoektRepository {
     #[serde(rename = "TenantID")]
     tenant_id: u64,
     #[serde(rename = "ID")]
@@ -126,7 +126,7 @@ pub struct ZoektRepository {
 
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektIndexMetadata {
+pub(crate) struct ZoektIndexMetadata {
     index_format_version: u64,
     index_feature_version: u64,
     index_min_reader_version: u64,
@@ -142,7 +142,7 @@ pub struct ZoektIndexMetadata {
 /// Sizes of one repository, or of all that are listed.
 #[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-pub struct ZoektRepoStats {
+pub(crate) struct ZoektRepoStats {
     /// Number of repositories; only set in the totals.
     repos: u64,
     shards: u64,

@@ -3,7 +3,7 @@
 use url::Url;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Templates {
+pub(crate) struct Templates {
     /// URL template for a file at a commit.
     pub file: String,
     /// URL template for a commit.
@@ -14,7 +14,7 @@ pub struct Templates {
 
 /// Returns the templates for a remote's URL; empty ones if the host's name does not identify the
 /// forge.
-pub fn templates(url: &str) -> Templates {
+pub(crate) fn templates(url: &str) -> Templates {
     known(url).unwrap_or_default()
 }
 

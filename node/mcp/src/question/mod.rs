@@ -38,7 +38,7 @@ const LONG_LINE: usize = 2_000;
 
 /// Moves the files with the best definitions to the front, returns their rows, and removes files that fit much worse.
 /// Changes nothing if the best file has no fitting definition.
-pub async fn choose(
+pub(crate) async fn choose(
     api: &impl Api,
     query: &Query,
     results: &mut VecDeque<SearchResult>,

@@ -29,7 +29,7 @@ const CONSTRUCTOR: f32 = 0.5;
 const FILE: f32 = 0.4;
 
 /// Returns the stems of a question's words.
-pub fn terms(question: &str) -> Vec<String> {
+pub(super) fn terms(question: &str) -> Vec<String> {
     let mut terms = Vec::new();
     for (part, stem) in parts(question) {
         if !is_stop_word(part) && !terms.contains(&stem) && terms.len() < MAX_TERMS {
@@ -56,7 +56,7 @@ struct Line<'a> {
     terms: Vec<usize>,
 }
 
-pub struct File<'a> {
+pub(super) struct File<'a> {
     /// Index among the server's results.
     pub position: usize,
     pub result: &'a SearchResult,
@@ -66,7 +66,7 @@ pub struct File<'a> {
 }
 
 impl<'a> File<'a> {
-    pub fn new(
+    pub(super) fn new(
         position: usize,
         result: &'a SearchResult,
         source: &'a Source,
@@ -94,12 +94,12 @@ impl<'a> File<'a> {
         self.lines.get((number as usize).checked_sub(1)?)
     }
 
-    pub fn is_comment(&self, number: u32) -> bool {
+    pub(crate) fn is_comment(&self, number: u32) -> bool {
         self.line(number).is_some_and(|line| line.is_comment)
     }
 
     /// Returns the lines of the server's passage if it is no candidate, such as a type or the file's first comment.
-    pub fn passage_outside_functions(&self) -> Option<String> {
+    pub(crate) fn passage_outside_functions(&self) -> Option<String> {
         let (first, last) = (self.passage.start(), self.passage.end());
         let mut functions = self.source.definitions.iter().filter(|one| is_function(one));
         let overlaps = functions.any(|one| one.extent.start() <= last && first <= one.extent.end());
@@ -146,7 +146,7 @@ fn is_function(definition: &Definition) -> bool {
     definition.kind.is_callable() || definition.kind == SymbolKind::Macro
 }
 
-pub struct Candidate<'a> {
+pub(crate) struct Candidate<'a> {
     pub file: &'a File<'a>,
     pub definition: &'a Definition,
     pub is_function: bool,
@@ -159,7 +159,7 @@ pub struct Candidate<'a> {
 
 impl Candidate<'_> {
     /// Returns the length of a line as it is printed: with its number, and without the definition's indentation.
-    pub fn bytes(&self, number: u32) -> usize {
+    pub(crate) fn bytes(&self, number: u32) -> usize {
         let outer = self.file.line(self.definition.line).map_or(0, |line| line.indentation);
         let line = self.file.line(number).filter(|line| !line.text.is_empty());
         line.map_or(0, |line| {
@@ -192,7 +192,7 @@ impl Candidate<'_> {
 }
 
 /// Returns the definitions that have a term, the best first.
-pub fn rank<'a>(files: &'a [File<'a>], terms: &[String]) -> Vec<Candidate<'a>> {
+pub(crate) fn rank<'a>(files: &'a [File<'a>], terms: &[String]) -> Vec<Candidate<'a>> {
     let wants_tests = terms.iter().any(|term| term == "test");
     let mut all = Vec::from_iter(files.iter().flat_map(|file| file.candidates(wants_tests)));
     let rarities = rarities(&Vec::from_iter(all.iter().map(|one| &one.counts)), terms.len());

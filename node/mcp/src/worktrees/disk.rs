@@ -9,7 +9,7 @@ const MAX_PATH_BYTES: usize = 4_096;
 
 /// Returns the other worktrees of a tree's repository. A tree and its repository must name each other, so an outdated
 /// or copied pointer opens no folder.
-pub fn other_worktrees(tree: &Path) -> Vec<PathBuf> {
+pub(crate) fn other_worktrees(tree: &Path) -> Vec<PathBuf> {
     let Some(common) = common_folder(tree) else { return Vec::new() };
     let entries = fs::read_dir(common.join("worktrees")).into_iter().flatten().flatten();
     let linked = entries.take(MAX_WORKTREES).filter_map(|entry| pointer(&entry.path(), "gitdir"));
@@ -36,7 +36,7 @@ fn pointer(folder: &Path, name: &str) -> Option<PathBuf> {
 }
 
 /// Resolves the links in an absolute path. Its end need not exist: it may be a glob, or have a line number.
-pub fn resolved(text: &str) -> Option<PathBuf> {
+pub(super) fn resolved(text: &str) -> Option<PathBuf> {
     let path = Path::new(text);
     if !path.is_absolute() || text.len() > MAX_PATH_BYTES {
         return None;
@@ -48,7 +48,7 @@ pub fn resolved(text: &str) -> Option<PathBuf> {
 }
 
 /// Whether a path that begins with `/` exists below a root, up to its first wildcard.
-pub fn exists_below(root: &Path, text: &str) -> bool {
+pub(crate) fn exists_below(root: &Path, text: &str) -> bool {
     let parts = text.split('/').take_while(|part| !part.contains(['*', '?', '{']));
     let path = parts.fold(root.to_owned(), |path, part| path.join(part));
     path.canonicalize().is_ok_and(|path| path.starts_with(root))

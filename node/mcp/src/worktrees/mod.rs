@@ -22,7 +22,7 @@ const MAX_NAMED: usize = 5;
 
 /// What a connection remembers between calls.
 #[derive(Clone, Debug, Default)]
-pub struct Whereabouts {
+pub(crate) struct Whereabouts {
     /// The repositories of the project in which the command was started.
     project: Vec<Checkout>,
     /// `None` stands for that project.
@@ -30,7 +30,7 @@ pub struct Whereabouts {
 }
 
 #[derive(Debug)]
-pub struct Choice {
+pub(crate) struct Choice {
     pub whereabouts: Whereabouts,
     /// Whether the worktree is another one than before the call.
     pub has_moved: bool,
@@ -41,7 +41,7 @@ pub struct Choice {
 
 impl Whereabouts {
     /// Chooses the worktree for a call. `start` is the folder of `api`.
-    pub async fn choose(
+    pub(crate) async fn choose(
         mut self,
         api: &impl Api,
         start: &Path,
@@ -99,7 +99,7 @@ impl Whereabouts {
 
 impl Choice {
     /// Rewrites the arguments for the worktree. Returns its API, unless that is `api`.
-    pub async fn apply<A: Api>(
+    pub(crate) async fn apply<A: Api>(
         self,
         api: &A,
         arguments: &mut Arguments,

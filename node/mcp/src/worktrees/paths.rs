@@ -16,7 +16,7 @@ use crate::tools::Arguments;
 const MAX_PATHS: usize = 64;
 
 #[derive(Debug)]
-pub struct AbsolutePath {
+pub(super) struct AbsolutePath {
     argument: &'static str,
     /// The position of its term, if the argument is a query.
     term: Option<Range<usize>>,
@@ -26,7 +26,7 @@ pub struct AbsolutePath {
 
 /// Returns the paths that lie in `open` folders. A leading `/` can also stand for the root of the `current` tree. This
 /// blocks.
-pub fn find(
+pub(super) fn find(
     arguments: &Arguments,
     open: &[&Path],
     current: &Path,
@@ -64,7 +64,7 @@ pub fn find(
 }
 
 /// Replaces paths with `owner/name:path`, or in a query with filters.
-pub fn rewrite(
+pub(super) fn rewrite(
     arguments: &mut Arguments,
     paths: &[AbsolutePath],
     checkouts: &[Checkout],

@@ -3,7 +3,7 @@
 
 use std::io::{self, BufRead, ErrorKind, Read};
 
-pub enum Field {
+pub(super) enum Field {
     Number(u64),
     Bytes(Vec<u8>),
     /// A fixed-size value, or a byte string longer than the limit.
@@ -11,7 +11,7 @@ pub enum Field {
 }
 
 /// Returns the next field with its number, or `None` at the end.
-pub fn next(input: &mut impl BufRead, limit: u64) -> io::Result<Option<(u64, Field)>> {
+pub(super) fn next(input: &mut impl BufRead, limit: u64) -> io::Result<Option<(u64, Field)>> {
     if input.fill_buf()?.is_empty() {
         return Ok(None);
     }

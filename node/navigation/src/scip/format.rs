@@ -10,23 +10,23 @@ use prost::Message;
 
 use super::words::words;
 
-pub const VERSION: u32 = 2;
-pub const FILES_PER_BLOCK: usize = 32;
-pub const SYMBOLS_PER_BLOCK: usize = 2048;
+pub(crate) const VERSION: u32 = 2;
+pub(crate) const FILES_PER_BLOCK: usize = 32;
+pub(crate) const SYMBOLS_PER_BLOCK: usize = 2048;
 /// Maximum size of a block before compression.
-pub const MAX_BLOCK_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_BLOCK_BYTES: u64 = 64 << 20;
 /// Bits of a symbol's key. Keys are only compared among words with the same text, so a three-byte varint is enough.
-pub const KEY_BITS: u32 = 21;
+pub(crate) const KEY_BITS: u32 = 21;
 const COMPRESSION_LEVEL: i32 = 12;
 
-pub fn pack(block: &impl Message) -> io::Result<Vec<u8>> {
+pub(crate) fn pack(block: &impl Message) -> io::Result<Vec<u8>> {
     let mut compressor = zstd::bulk::Compressor::new(COMPRESSION_LEVEL)?;
     compressor.include_checksum(true)?;
     compressor.compress(&block.encode_to_vec())
 }
 
 /// Returns a block, and its size before compression.
-pub fn unpack<T: Message + Default>(stored: &[u8]) -> io::Result<(T, usize)> {
+pub(crate) fn unpack<T: Message + Default>(stored: &[u8]) -> io::Result<(T, usize)> {
     let mut bytes = Vec::new();
     zstd::Decoder::new(stored)?.take(MAX_BLOCK_BYTES).read_to_end(&mut bytes)?;
     Ok((T::decode(bytes.as_slice()).map_err(io::Error::other)?, bytes.len()))
@@ -34,12 +34,12 @@ pub fn unpack<T: Message + Default>(stored: &[u8]) -> io::Result<(T, usize)> {
 
 /// Shortens a git object id. A short key is enough, as it is only compared among versions of the
 /// same file.
-pub fn content_key(object: &str) -> u64 {
+pub(crate) fn content_key(object: &str) -> u64 {
     object.get(..16).and_then(|start| u64::from_str_radix(start, 16).ok()).unwrap_or_default()
 }
 
 #[derive(Message)]
-pub struct Directory {
+pub(crate) struct Directory {
     #[prost(uint32, tag = "1")]
     pub version: u32,
     /// Paths from the repository's root.
@@ -52,31 +52,31 @@ pub struct Directory {
 
 impl Directory {
     /// Returns the number of the block with a file, and the file's index in it.
-    pub fn file_block(file: u32) -> (u32, usize) {
+    pub(crate) fn file_block(file: u32) -> (u32, usize) {
         (1 + file / FILES_PER_BLOCK as u32, file as usize % FILES_PER_BLOCK)
     }
 
-    pub fn symbol_block(&self, symbol: u32) -> (u32, usize) {
+    pub(crate) fn symbol_block(&self, symbol: u32) -> (u32, usize) {
         let first = 1 + self.paths.len().div_ceil(FILES_PER_BLOCK) as u32;
         (first + symbol / SYMBOLS_PER_BLOCK as u32, symbol as usize % SYMBOLS_PER_BLOCK)
     }
 }
 
 #[derive(Message)]
-pub struct FileBlock {
+pub(crate) struct FileBlock {
     #[prost(message, repeated, tag = "1")]
     pub files: Vec<Meanings>,
 }
 
 /// A symbol that a word refers to or defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Meaning {
+pub(crate) struct Meaning {
     pub symbol: u32,
     pub is_definition: bool,
 }
 
 #[derive(Clone, Debug)]
-pub struct Occurrence {
+pub(crate) struct Occurrence {
     pub range: Range<u32>,
     pub meaning: Meaning,
 }
@@ -85,7 +85,7 @@ pub struct Occurrence {
 /// word refers to the same symbols as the previous word with the same text. A word that deviates is
 /// called a change.
 #[derive(Message)]
-pub struct Meanings {
+pub(crate) struct Meanings {
     #[prost(uint32, tag = "1")]
     words: u32,
     /// The lowest symbol number that earlier files have not used.
@@ -110,7 +110,7 @@ pub struct Meanings {
 impl Meanings {
     /// `found` pairs word numbers, in ascending order, with their meanings. New symbols must be
     /// numbered consecutively from `next_symbol`.
-    pub fn encode(text: &str, mut found: &[(usize, Meaning)], next_symbol: u32) -> Self {
+    pub(crate) fn encode(text: &str, mut found: &[(usize, Meaning)], next_symbol: u32) -> Self {
         let mut encoded = Self { next_symbol, ..Self::default() };
         let mut expected: HashMap<&str, &[(usize, Meaning)]> = HashMap::new();
         let (mut gap, mut next) = (0, next_symbol);
@@ -136,7 +136,7 @@ impl Meanings {
     }
 
     /// Stores one hover text for each defining occurrence, in their order.
-    pub fn set_hovers(&mut self, text: &str, hovers: &[String]) -> io::Result<()> {
+    pub(crate) fn set_hovers(&mut self, text: &str, hovers: &[String]) -> io::Result<()> {
         if hovers.iter().any(|hover| !hover.is_empty()) {
             // zstd never mistakes the text for a trained dictionary, whose magic number is invalid
             // UTF-8.
@@ -148,7 +148,7 @@ impl Meanings {
     }
 
     /// Returns the hover text of a symbol that the file defines.
-    pub fn hover(&self, text: &str, symbol: u32) -> io::Result<Option<String>> {
+    pub(crate) fn hover(&self, text: &str, symbol: u32) -> io::Result<Option<String>> {
         if self.hovers.is_empty() {
             return Ok(None);
         }
@@ -163,7 +163,7 @@ impl Meanings {
     }
 
     /// Returns the occurrences in order; `None` if they were encoded for another text.
-    pub fn decode(&self, text: &str) -> Option<Vec<Occurrence>> {
+    pub(crate) fn decode(&self, text: &str) -> Option<Vec<Occurrence>> {
         let mut found: Vec<Occurrence> = Vec::new();
         let mut expected: HashMap<&str, Range<usize>> = HashMap::new();
         let mut changes = self.gaps.iter().copied().zip(self.counts.iter().copied());
@@ -195,7 +195,7 @@ impl Meanings {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Symbol {
+pub(crate) struct Symbol {
     /// A hash of [`KEY_BITS`] bits that identifies the symbol across indexes; 0 for a local symbol.
     pub key: u32,
     /// Markdown without NUL. It is empty if the first defining file stores the text.
@@ -212,7 +212,7 @@ pub struct Symbol {
 
 /// Symbols in a columnar layout, which compresses better.
 #[derive(Message)]
-pub struct SymbolBlock {
+pub(crate) struct SymbolBlock {
     #[prost(uint32, repeated, tag = "1")]
     keys: Vec<u32>,
     /// Each text ends with NUL.
@@ -241,7 +241,7 @@ struct Relationships {
 }
 
 impl SymbolBlock {
-    pub fn encode(symbols: &[Symbol]) -> Self {
+    pub(crate) fn encode(symbols: &[Symbol]) -> Self {
         let (mut block, mut last) = (Self::default(), 0_u32);
         for (index, symbol) in (0..).zip(symbols) {
             if !symbol.counts_for.is_empty() || !symbol.defined_by.is_empty() {
@@ -264,7 +264,7 @@ impl SymbolBlock {
         block
     }
 
-    pub fn decode(&self) -> Vec<Symbol> {
+    pub(crate) fn decode(&self) -> Vec<Symbol> {
         let mut entries = self.entries.iter().scan(0_u32, |last, difference| {
             *last = last.wrapping_add_signed(*difference);
             Some(*last)

@@ -8,7 +8,7 @@ use aeterna_proto::scip::Signature;
 use prost::Message;
 
 #[derive(Message)]
-pub struct Occurrence {
+pub(crate) struct Occurrence {
     /// The deprecated form: line, column and end column, or line, column, end line and end column.
     #[prost(int32, repeated, tag = "1")]
     range: Vec<i32>,
@@ -45,12 +45,12 @@ struct MultiLineRange {
 }
 
 impl Occurrence {
-    pub fn is_definition(&self) -> bool {
+    pub(crate) fn is_definition(&self) -> bool {
         self.symbol_roles & 1 == 1
     }
 
     /// Returns the line, column, end line and end column, from 0. A typed range takes precedence.
-    pub fn position(&self) -> Option<[i32; 4]> {
+    pub(crate) fn position(&self) -> Option<[i32; 4]> {
         match (&self.single_line_range, &self.multi_line_range, &self.range[..]) {
             (Some(at), ..) => Some([at.line, at.start_character, at.line, at.end_character]),
             (_, Some(at), _) => {
@@ -63,7 +63,7 @@ impl Occurrence {
 }
 
 #[derive(Message)]
-pub struct SymbolInformation {
+pub(crate) struct SymbolInformation {
     #[prost(string, tag = "1")]
     pub symbol: String,
     #[prost(string, repeated, tag = "3")]
@@ -75,7 +75,7 @@ pub struct SymbolInformation {
 }
 
 #[derive(Message)]
-pub struct Relationship {
+pub(crate) struct Relationship {
     #[prost(string, tag = "1")]
     pub symbol: String,
     /// Whether the references to each of the two symbols include those to the other.

@@ -7,9 +7,9 @@
 
 pub mod build;
 mod fields;
-pub mod format;
+pub(crate) mod format;
 mod messages;
 mod occurrences;
-pub mod words;
+pub(crate) mod words;
 
 pub use build::{BuildError, Built, build};

@@ -12,9 +12,9 @@ use super::messages::Occurrence;
 use super::words::{BYTE_ORDER_MARK, Located, Positions, Unit};
 
 /// Larger occurrences, descriptions of symbols and metadata are ignored.
-pub const MAX_ENTRY_BYTES: u64 = 1 << 20;
+pub(crate) const MAX_ENTRY_BYTES: u64 = 1 << 20;
 /// Word number for a definition that has no word in the text, such as the definition of a module.
-pub const NO_WORD: usize = usize::MAX;
+pub(crate) const NO_WORD: usize = usize::MAX;
 const MAX_OCCURRENCES_OF_FILE: usize = 1 << 20;
 /// A file is skipped if the share of misplaced occurrences exceeds 1 divided by this number.
 const MISPLACED_ONE_IN: usize = 10;
@@ -22,14 +22,14 @@ const MISPLACED_ONE_IN: usize = 10;
 const CONSTRUCTORS: [&str; 3] = ["<constructor>", "<init>", ".ctor"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Identity {
+pub(crate) struct Identity {
     hash: u64,
     pub key: u32,
 }
 
 impl Identity {
     /// A symbol is `local ID`, or a scheme, package manager, package, version and descriptors.
-    pub fn of(symbol: &str, file: u32) -> Self {
+    pub(crate) fn of(symbol: &str, file: u32) -> Self {
         if is_local(symbol) {
             let hash = xxh3_64_with_seed(symbol.as_bytes(), u64::from(file) + 1);
             return Self { hash, key: 0 };
@@ -47,7 +47,7 @@ impl Identity {
     }
 }
 
-pub fn is_local(symbol: &str) -> bool {
+pub(super) fn is_local(symbol: &str) -> bool {
     symbol.starts_with("local ")
 }
 
@@ -63,7 +63,7 @@ fn class_of(symbol: &str) -> Option<&str> {
 }
 
 #[derive(Default)]
-pub struct Occurrences {
+pub(crate) struct Occurrences {
     /// The number of a word, its symbol, and whether the word defines the symbol; sorted by word.
     pub found: Vec<(usize, Identity, bool)>,
     /// The class of each constructor among the symbols.
@@ -73,7 +73,12 @@ pub struct Occurrences {
 
 impl Occurrences {
     /// Returns `None` if the document was indexed from a different text.
-    pub fn of(document: &[u8], text: &str, unit: Unit, file: u32) -> io::Result<Option<Self>> {
+    pub(crate) fn of(
+        document: &[u8],
+        text: &str,
+        unit: Unit,
+        file: u32,
+    ) -> io::Result<Option<Self>> {
         let read = |counts_mark| Self::at(document, &Positions::new(text, unit, counts_mark), file);
         let mut best = read(false)?;
         // Most indexers drop a byte order mark before they count columns, but not all.

@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 /// It is a word character, as it is not ASCII.
-pub const BYTE_ORDER_MARK: &str = "\u{feff}";
+pub(crate) const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 fn is_word(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '$') || !character.is_ascii()
 }
 
 /// Returns the byte range of each word.
-pub fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
     let mut end = 0;
     std::iter::from_fn(move || {
         let start = end + text[end..].find(is_word)?;
@@ -21,7 +21,7 @@ pub fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 /// The unit in which an indexer counts columns.
 #[derive(Clone, Copy, Debug)]
-pub enum Unit {
+pub(crate) enum Unit {
     Byte,
     Utf16,
     CodePoint,
@@ -39,7 +39,7 @@ impl Unit {
 
 /// The result of looking up the word at a range that an indexer has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Located {
+pub(crate) enum Located {
     Word(usize),
     /// The range is empty, has several lines, or is an operator.
     Nothing,
@@ -48,14 +48,14 @@ pub enum Located {
 }
 
 /// The lines and columns of a text's words, from 0.
-pub struct Positions {
+pub(crate) struct Positions {
     words: Vec<(usize, Range<usize>)>,
     lines: usize,
 }
 
 impl Positions {
     /// `counts_mark` says whether columns include a byte order mark.
-    pub fn new(text: &str, unit: Unit, counts_mark: bool) -> Self {
+    pub(crate) fn new(text: &str, unit: Unit, counts_mark: bool) -> Self {
         let (mut found, mut lines) = (Vec::new(), 0);
         for line in text.split('\n') {
             let (mut at, mut column) = (0, 0);
@@ -77,7 +77,7 @@ impl Positions {
     }
 
     /// Finds the last word in a range, such as `http` in `"net/http"`.
-    pub fn locate(&self, numbers: [i32; 4]) -> Located {
+    pub(crate) fn locate(&self, numbers: [i32; 4]) -> Located {
         let [Ok(line), Ok(start), Ok(last), Ok(end)] = numbers.map(usize::try_from) else {
             return Located::Misplaced;
         };

@@ -6,14 +6,14 @@ use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
 
 /// Each shard's number, with a value that identifies the state of its snapshot.
-pub type States = Vec<(u32, u64)>;
+pub(crate) type States = Vec<(u32, u64)>;
 
 /// Returns the cache key for a request, and the states of the shards that it searches. Returns
 /// `None` if the response cannot be cached.
 ///
 /// The key contains the repositories that the caller may find instead of the caller, so callers
 /// with the same permissions share cached pages.
-pub fn key_of(
+pub(crate) fn key_of(
     sets: &RepositorySets,
     manager: &RepoManager,
     request: &Request,
@@ -40,7 +40,7 @@ pub fn key_of(
 }
 
 /// Adds the facts to a key. Returns `None` if the response cannot be cached.
-pub fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) -> Option<Key> {
+pub(crate) fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) -> Option<Key> {
     let digester = match &facts.code {
         _ if !facts.companions_elsewhere.is_empty() || !facts.withheld.is_empty() => return None,
         None if facts.stale.is_empty() => return Some(key),

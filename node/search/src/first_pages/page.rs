@@ -5,7 +5,7 @@ use wincode::{SchemaRead, SchemaWrite};
 
 /// The messages of a search up to its end or its first pause.
 #[derive(Clone, Debug, Default, SchemaRead, SchemaWrite)]
-pub struct Page {
+pub(super) struct Page {
     /// Cursor of the first result, which names the searched snapshots.
     pub begin: String,
     /// Results for repositories that are indexed in parts.
@@ -21,7 +21,7 @@ pub struct Page {
 
 /// An encodable copy of [`Ranked`].
 #[derive(Clone, Debug, SchemaRead, SchemaWrite)]
-pub struct StoredResult {
+pub(super) struct StoredResult {
     key: Vec<u8>,
     results: Vec<Vec<u8>>,
     window: u64,
@@ -30,12 +30,12 @@ pub struct StoredResult {
 
 impl StoredResult {
     /// Returns the approximate size in bytes.
-    pub fn size(&self) -> usize {
+    pub(super) fn size(&self) -> usize {
         let results = self.results.iter().map(|result| result.len() + size_of::<u64>());
         size_of::<Self>() + self.key.len() + results.sum::<usize>()
     }
 
-    pub fn read(self) -> Option<Ranked> {
+    pub(super) fn read(self) -> Option<Ranked> {
         let Self { key, results, window, within } = self;
         Some(Ranked { key: RankKey::decode(&key)?, results, window, within })
     }

@@ -11,7 +11,7 @@ use super::key::States;
 use super::page::{Page, StoredResult};
 
 /// Builds the page to cache. Identical searches wait until the page is shared or the recorder is dropped.
-pub struct Recorder<'a> {
+pub(crate) struct Recorder<'a> {
     computation: Computation<'a>,
     /// States of the shards that the cache key was made from.
     states: States,
@@ -20,12 +20,12 @@ pub struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub fn new(computation: Computation<'a>, states: States) -> Self {
+    pub(crate) fn new(computation: Computation<'a>, states: States) -> Self {
         Self { computation, states, page: Page::default(), bytes: 0 }
     }
 
     /// Adds an event to the page. Returns whether the page can still be cached.
-    pub fn record(&mut self, event: &SearchEvent) -> bool {
+    pub(crate) fn record(&mut self, event: &SearchEvent) -> bool {
         let (ranked, list): (&[Ranked], _) = match event {
             SearchEvent::Pinned { cursor, closed } => {
                 // A second `Pinned` event means that a damaged segment was set aside, and the search has restarted.
@@ -46,7 +46,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Passes the page to the searches that wait for it, and caches it. `found` are the repositories of its results.
-    pub fn share(
+    pub(crate) fn share(
         &mut self,
         response: &SearchOutcome,
         has_paused: bool,

@@ -21,7 +21,7 @@ use super::page::{Page, StoredResult};
 use super::recorder::Recorder;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reader {
+pub(crate) enum Reader {
     Client,
     /// A client that reads results as they are found. Its searches bypass the cache, because recording a page delays
     /// the results.
@@ -31,7 +31,7 @@ pub enum Reader {
 }
 
 /// Yields events like [`SearchRun`]. Dropping it records a search in the usage statistics of each repository with results.
-pub struct LocalRun<'a> {
+pub(crate) struct LocalRun<'a> {
     pages: &'a FirstPages,
     request: &'a Request,
     facts: CatalogFacts,
@@ -61,7 +61,7 @@ struct End {
 
 impl<'a> LocalRun<'a> {
     /// Blocks while an identical search fills the cache.
-    pub fn start(
+    pub(crate) fn start(
         pages: &'a FirstPages,
         request: &'a Request,
         facts: CatalogFacts,
@@ -157,18 +157,18 @@ impl<'a> LocalRun<'a> {
     }
 
     /// Returns the response without its results. Valid only after the iterator has ended without an error.
-    pub fn response(&self) -> Result<SearchOutcome, SearchFailure> {
+    pub(crate) fn response(&self) -> Result<SearchOutcome, SearchFailure> {
         let end = self.end.as_ref().filter(|_| !self.request.cancel.is_cancelled());
         end.map(|end| end.response.clone()).ok_or(SearchFailure::Cancelled)
     }
 
-    pub fn can_resume(&self) -> bool {
+    pub(crate) fn can_resume(&self) -> bool {
         self.end.as_ref().is_some_and(|end| end.can_resume)
     }
 
     /// Resumes a paused search. If the first page came from the cache, searches the index and skips the results of that
     /// page.
-    pub fn resume(&mut self) {
+    pub(crate) fn resume(&mut self) {
         if self.end.take_if(|end| end.can_resume).is_none() {
             return;
         }

@@ -27,7 +27,7 @@ const SLOW_CHECK_INTERVAL: Duration = Duration::from_millis(25);
 const REPLACE_PAUSE: Duration = Duration::from_millis(250);
 
 /// A call to a node for its part of the search.
-pub struct Call {
+pub(super) struct Call {
     /// `None` once the call has ended. Dropping the stream cancels the node's search.
     parts: Option<PartStream>,
     /// The time from which the node counts as slow; `None` if the call will not be hedged.
@@ -73,12 +73,12 @@ enum Next {
 }
 
 impl Call {
-    pub fn is_open(&self) -> bool {
+    pub(super) fn is_open(&self) -> bool {
         self.parts.is_some()
     }
 
     /// Asks a paused node for more results.
-    pub fn resume(&mut self) {
+    pub(super) fn resume(&mut self) {
         self.restart_silence();
         if let Some(parts) = &self.parts {
             // A full channel means that the node was already asked. A closed channel is noticed at

@@ -23,7 +23,7 @@ static MAX_PENDING_HERE: LazyLock<u32> =
 pub(crate) struct Routes(Mutex<Arc<Holders>>);
 
 #[derive(Default)]
-pub struct Holders {
+pub(super) struct Holders {
     pub plan: Arc<SearchPlan>,
     holdings: Arc<HoldingsView>,
     nodes: Vec<Node>,
@@ -47,7 +47,7 @@ struct HeldShard {
 }
 
 /// The shards that one node is asked for.
-pub struct Choice {
+pub(super) struct Choice {
     pub target: Target,
     pub shards: ShardEpochs,
     /// Whether another node could search some of them in a newer state.
@@ -114,12 +114,12 @@ impl Holders {
         self.nodes.iter().find(|node| node.target.name == *name).map(|node| Arc::clone(&node.load))
     }
 
-    pub fn begin_call(&self, node: &NodeName) -> Option<PendingCall> {
+    pub(crate) fn begin_call(&self, node: &NodeName) -> Option<PendingCall> {
         self.load_of(node).map(Load::begin_call)
     }
 
     /// Divides the wanted shards among few nodes. A shard goes to its owner if that is one of them.
-    pub fn choose(
+    pub(super) fn choose(
         &self,
         is_wanted: impl Fn(u32) -> bool,
         uses_replicas: bool,

@@ -8,7 +8,7 @@ use aeterna_node_api::problem::Refusal;
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
 
 #[derive(Debug, thiserror::Error)]
-pub enum GatherFailure {
+pub(crate) enum GatherFailure {
     #[error(transparent)]
     Search(#[from] SearchFailure),
     /// The search needs a node that has just reported overload.
@@ -35,7 +35,7 @@ impl From<GatherFailure> for Problem {
 
 impl GatherFailure {
     /// Returns when to retry, if the only problem is overload.
-    pub fn busy_for(&self) -> Option<Duration> {
+    pub(crate) fn busy_for(&self) -> Option<Duration> {
         let seconds = match self {
             Self::Busy { left, .. } => left.as_secs(),
             Self::Refused(refusal) if refusal.body.status == 429 => {
@@ -47,7 +47,7 @@ impl GatherFailure {
     }
 
     /// Returns whether the request itself is at fault, so that every node would refuse it.
-    pub fn is_of_request(&self) -> bool {
+    pub(crate) fn is_of_request(&self) -> bool {
         match self {
             Self::Search(error) => matches!(
                 error,
@@ -63,7 +63,7 @@ impl GatherFailure {
     }
 
     /// Returns whether the request's cursor or another resource that it refers to has expired.
-    pub fn is_gone(&self) -> bool {
+    pub(crate) fn is_gone(&self) -> bool {
         match self {
             Self::Search(error) => matches!(error, SearchFailure::ExpiredCursor),
             Self::Busy { .. } => false,
@@ -71,7 +71,7 @@ impl GatherFailure {
         }
     }
 
-    pub fn is_incomplete(&self) -> bool {
+    pub(crate) fn is_incomplete(&self) -> bool {
         match self {
             Self::Search(error) => matches!(error, SearchFailure::Incomplete(_)),
             Self::Busy { .. } => false,

@@ -15,7 +15,7 @@ const PENDING: Duration = Duration::from_millis(50);
 const FAILURE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub struct Load(Mutex<State>);
+pub(super) struct Load(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -33,34 +33,34 @@ impl State {
 }
 
 impl Load {
-    pub fn at(&self, now: Instant) -> Duration {
+    pub(super) fn at(&self, now: Instant) -> Duration {
         let state = self.0.lock();
         state.waited(now) + PENDING * state.pending
     }
 
-    pub fn pending(&self) -> u32 {
+    pub(super) fn pending(&self) -> u32 {
         self.0.lock().pending
     }
 
-    pub fn add(&self, waited: Duration, now: Instant) {
+    pub(super) fn add(&self, waited: Duration, now: Instant) {
         let mut state = self.0.lock();
         state.waited = Some((state.waited(now) + waited, now));
     }
 
-    pub fn begin_call(self: Arc<Self>) -> PendingCall {
+    pub(crate) fn begin_call(self: Arc<Self>) -> PendingCall {
         self.0.lock().pending += 1;
         PendingCall { load: self, started: Instant::now() }
     }
 }
 
 /// Counts a call until it is dropped.
-pub struct PendingCall {
+pub(crate) struct PendingCall {
     load: Arc<Load>,
     started: Instant,
 }
 
 impl PendingCall {
-    pub fn fail(self) {
+    pub(crate) fn fail(self) {
         self.load.add(FAILURE, Instant::now());
     }
 }

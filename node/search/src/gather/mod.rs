@@ -82,7 +82,7 @@ impl NodeMessage {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Begin {
+pub(crate) struct Begin {
     pub map_version: u64,
     /// The requested shards that the node does not search.
     pub away: Vec<UnservedShard>,

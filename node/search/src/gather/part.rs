@@ -37,7 +37,7 @@ const PART_BYTES: usize = 256 << 10;
 /// Minimum time between two progress messages.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 /// Keepalives are only sent while there is nothing else to send.
-pub const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
 pub(super) struct AdmittedPart {
@@ -46,11 +46,11 @@ pub(super) struct AdmittedPart {
 }
 
 /// Requested shards, each with the epoch in the caller's shard map.
-pub type ShardEpochs = BTreeMap<u32, u64>;
+pub(super) type ShardEpochs = BTreeMap<u32, u64>;
 
 /// The receiving end of a search. Dropping it cancels the search.
 #[derive(Debug)]
-pub struct PartStream {
+pub(super) struct PartStream {
     pub(crate) parts: Inbox,
     /// Whether results or the end have arrived.
     pub(crate) responded: Arc<AtomicBool>,
@@ -77,7 +77,7 @@ impl PartStream {
     }
 
     /// Returns the channel that resumes the search after a pause.
-    pub fn resumer(&self) -> mpsc::Sender<()> {
+    pub(crate) fn resumer(&self) -> mpsc::Sender<()> {
         self.more.clone()
     }
 
@@ -88,7 +88,10 @@ impl PartStream {
 
     /// Returns the next message for the calling node, or a keepalive if none comes soon; `None` after the last.
     /// `for_caller` states whether this node has access control.
-    pub async fn next_encoded(&mut self, for_caller: bool) -> Option<Result<SearchPart, Status>> {
+    pub(crate) async fn next_encoded(
+        &mut self,
+        for_caller: bool,
+    ) -> Option<Result<SearchPart, Status>> {
         let next = timeout(KEEPALIVE_INTERVAL, self.parts.recv()).await;
         let message = next.unwrap_or(Some(NodeMessage::Progress(None)))?;
         Some(encode_message(message, for_caller).map_err(failure_status))
@@ -96,7 +99,7 @@ impl PartStream {
 }
 
 #[derive(Debug)]
-pub struct CancelOnDrop(Cancel);
+pub(crate) struct CancelOnDrop(Cancel);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {

@@ -17,7 +17,7 @@ use super::cover::{Choice, Holders};
 use super::part::ShardEpochs;
 
 #[derive(Debug)]
-pub struct Plan {
+pub(super) struct Plan {
     /// What this page takes over from earlier ones and hands on to the next. Its parts are the assignments.
     pub cursor: ClusterCursor,
     pub assignments: Vec<Assignment>,
@@ -28,7 +28,7 @@ pub struct Plan {
 }
 
 #[derive(Clone, Debug)]
-pub struct Assignment {
+pub(super) struct Assignment {
     pub node: NodeName,
     pub address: String,
     pub shards: ShardEpochs,
@@ -59,7 +59,7 @@ impl Assignment {
     }
 
     /// Returns all nodes that were asked for these shards, including the current target.
-    pub fn all_tried(&self) -> Vec<NodeName> {
+    pub(crate) fn all_tried(&self) -> Vec<NodeName> {
         self.tried.iter().chain([&self.node]).cloned().collect()
     }
 }
@@ -70,7 +70,7 @@ impl Plan {
     /// # Errors
     ///
     /// When the cursor is invalid or its snapshots are gone.
-    pub fn for_request(
+    pub(crate) fn for_request(
         cluster: &Arc<Cluster>,
         holders: &Holders,
         request: &Request,
@@ -181,7 +181,7 @@ fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<
 }
 
 /// Returns the [other holders](other_holders) of all shards of a node.
-pub fn replacements(
+pub(crate) fn replacements(
     cluster: &Arc<Cluster>,
     assignment: &Assignment,
 ) -> (Vec<Assignment>, Vec<u32>) {
@@ -192,7 +192,7 @@ pub fn replacements(
 /// Returns requests to nodes outside `tried` for shards that a node failed to search, and the shards that no
 /// other node holds. A node's cursor counts the results of all its shards together, so only a node
 /// with all of them can continue it. Otherwise `paging` starts the search again.
-pub fn other_holders(
+pub(crate) fn other_holders(
     cluster: &Arc<Cluster>,
     assignment: &Assignment,
     shards: &[u32],

@@ -28,7 +28,7 @@ use super::{NodeFailure, NodeMessage};
 const MAX_BATCH: usize = 3;
 
 /// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].
-pub fn start(
+pub(super) fn start(
     cluster: &Arc<Cluster>,
     caller: &Actor,
     request: Request,

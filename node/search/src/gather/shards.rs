@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::ShardEpochs;
 
 /// This node's shard map at the start of a search.
-pub struct KnownMap {
+pub(crate) struct KnownMap {
     pub map: Arc<ShardMap>,
     /// Whether this node might not learn of a newer one.
     pub may_be_old: bool,
@@ -26,7 +26,7 @@ pub struct KnownMap {
 
 /// The requested shards, split into those that this node can search and those that it cannot.
 #[derive(Debug, Default)]
-pub struct LocalShards {
+pub(crate) struct LocalShards {
     pub serving: Vec<u32>,
     pub away: Vec<UnservedShard>,
     /// Warnings about outdated shards and repositories.
@@ -35,14 +35,14 @@ pub struct LocalShards {
 
 /// A shard that a node does not search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct UnservedShard {
+pub(crate) struct UnservedShard {
     pub shard: u32,
     /// Whether the shard is left to another node, as its owner or for a newer copy; otherwise this node is about to open it.
     pub elsewhere: bool,
 }
 
 /// Returns the warnings about shards that no queried node serves.
-pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
+pub(crate) fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
     let kinds = [
         (GapReason::ShardRestoring, "is being restored", false),
         (GapReason::ShardUnavailable, "is not served by any node that was asked", true),
@@ -69,7 +69,7 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
 /// owner would is left to the owner. All other copies are updated if they are behind, so that they contain or report
 /// everything that was indexed before the search. If the catalog does not answer, they are reported as possibly
 /// outdated.
-pub fn searchable_shards(
+pub(crate) fn searchable_shards(
     manager: &RepoManager,
     access: &Access,
     KnownMap { map, may_be_old }: &KnownMap,

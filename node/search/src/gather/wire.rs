@@ -185,7 +185,7 @@ pub(super) fn decode_request(
 }
 
 /// Converts a problem to a gRPC status, from which the calling node decodes it again.
-pub fn refusal_status(problem: Problem) -> Status {
+pub(crate) fn refusal_status(problem: Problem) -> Status {
     let refusal = problem.into_refusal();
     let details = json(&refusal).into();
     Status::with_details(Code::Aborted, refusal.body.detail, details)

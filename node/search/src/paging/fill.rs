@@ -16,7 +16,7 @@ const MAX_SKIPPED: usize = 10_000;
 
 /// A place in the order of one state of the index and one placement of its shards.
 #[derive(Clone, Debug, Default)]
-pub struct Shortcut {
+pub(super) struct Shortcut {
     /// A cursor of the engine or the cluster; `None` for the beginning.
     cursor: Option<String>,
     /// Results that were returned, but may still follow `cursor`.
@@ -27,25 +27,25 @@ pub struct Shortcut {
 
 impl Shortcut {
     /// Returns the beginning of a search whose earlier pages had these results.
-    pub fn restart(returned: impl IntoIterator<Item = Fingerprint>) -> Self {
+    pub(crate) fn restart(returned: impl IntoIterator<Item = Fingerprint>) -> Self {
         let repeats: HashSet<Fingerprint> = returned.into_iter().collect();
         Self { cursor: None, ahead: repeats.len(), repeats }
     }
 
     /// Leaves these results out of later pages.
-    pub fn without(mut self, returned: &[Fingerprint]) -> Self {
+    pub(super) fn without(mut self, returned: &[Fingerprint]) -> Self {
         self.repeats.extend(returned);
         Self { ahead: self.repeats.len(), ..self }
     }
 
-    pub fn encode(&self) -> String {
+    pub(super) fn encode(&self) -> String {
         let mut repeats = Vec::from_iter(self.repeats.iter().copied());
         repeats.sort_unstable();
         let cursor = self.cursor.as_deref().unwrap_or_default();
         format!("{} {} {cursor}", self.ahead, to_text(&repeats))
     }
 
-    pub fn decode(text: &str) -> Option<Self> {
+    pub(super) fn decode(text: &str) -> Option<Self> {
         let (ahead, rest) = text.split_once(' ')?;
         let (repeats, cursor) = rest.split_once(' ')?;
         Some(Self {
@@ -57,9 +57,9 @@ impl Shortcut {
 }
 
 /// The response for a page, and the place of the next page if there is one.
-pub type Filled = (SearchOutcome, Option<Shortcut>);
+pub(super) type Filled = (SearchOutcome, Option<Shortcut>);
 
-pub struct Page<'a> {
+pub(super) struct Page<'a> {
     pub request: &'a Request,
     pub next: Next<'a>,
     pub sink: &'a mut dyn Sink,
@@ -70,7 +70,7 @@ pub struct Page<'a> {
 impl Page<'_> {
     /// Sends results from `at` on until the page is full. After the deadline no further search begins, and the page is
     /// shorter.
-    pub fn fill(&mut self, mut at: Shortcut) -> Result<Filled, Problem> {
+    pub(super) fn fill(&mut self, mut at: Shortcut) -> Result<Filled, Problem> {
         let started = Instant::now();
         let mut earlier: Option<SearchOutcome> = None;
         loop {
@@ -133,7 +133,7 @@ impl Page<'_> {
 }
 
 /// Adds to a response what a later search for the same page lacks.
-pub fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutcome {
+pub(crate) fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutcome {
     response.complete &= later.complete;
     response.elapsed += later.elapsed;
     for gap in later.skipped {

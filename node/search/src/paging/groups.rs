@@ -105,16 +105,16 @@ pub(super) struct Groups<'a> {
 }
 
 impl<'a> Groups<'a> {
-    pub fn new(comparison: Comparison<'a>, size: usize) -> Self {
+    pub(super) fn new(comparison: Comparison<'a>, size: usize) -> Self {
         Self { comparison, size, groups: Vec::new(), ids: Vec::new(), has_overflowed: false }
     }
 
-    pub fn places(&self) -> usize {
+    pub(super) fn places(&self) -> usize {
         self.groups.len()
     }
 
     /// Returns the page. `relation` says whether all matches were compared.
-    pub fn finish(self, relation: Relation) -> Vec<Ranked> {
+    pub(super) fn finish(self, relation: Relation) -> Vec<Ranked> {
         let with_copies = |mut group: Group| {
             if !group.copies.is_empty()
                 && let Some(mut found) = group.shown().cloned()

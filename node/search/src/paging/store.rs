@@ -27,7 +27,7 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 type Key = (String, i64);
 
 #[derive(Clone, Default)]
-pub struct Entry {
+pub(super) struct Entry {
     /// Number of results and pages up to the position.
     pub size: i64,
     /// An encoded [`Shortcut`](super::fill::Shortcut).

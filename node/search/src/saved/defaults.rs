@@ -24,7 +24,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 const MAX_PEOPLE: usize = 10_000;
 
-pub struct DefaultSet {
+pub(super) struct DefaultSet {
     pub full_name: String,
     /// The set, unless it was deleted. Sharing is checked at each use, as groups can differ between
     /// the sign-ins of one person.

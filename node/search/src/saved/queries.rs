@@ -58,7 +58,7 @@ pub async fn resolve_sets(
 
 /// Returns the error for the first set in a query that does not exist for the caller. If the catalog cannot be read, the
 /// search reports that. Blocks.
-pub fn unknown_set(state: &ServerState, caller: &Actor, query: &Query) -> Option<Problem> {
+pub(crate) fn unknown_set(state: &ServerState, caller: &Actor, query: &Query) -> Option<Problem> {
     let written = query.named_sets();
     let names: Vec<&str> =
         written.iter().map(|(name, _)| &**name).filter(|name| !is_global_set(name)).collect();

@@ -16,7 +16,7 @@ use tracing_subscriber::registry::LookupSpan;
 use super::request::ACCESS_LOG;
 
 /// Wraps the format of all other lines.
-pub struct AccessLines<F>(pub F);
+pub(crate) struct AccessLines<F>(pub F);
 
 impl<S, F> FormatEvent<S, JsonFields> for AccessLines<F>
 where

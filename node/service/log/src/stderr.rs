@@ -85,7 +85,7 @@ impl Queue {
 
 /// Writes log lines above the progress bars.
 #[derive(Clone, Copy, Debug)]
-pub struct LogWriter;
+pub(crate) struct LogWriter;
 
 impl MakeWriter<'_> for LogWriter {
     type Writer = Line;

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 /// Visible accounts, cached for recent callers.
 #[derive(Default)]
-pub struct VisibleAccounts(PerActor<CacheInputs, Arc<HashSet<RepositoryId>>>);
+pub(crate) struct VisibleAccounts(PerActor<CacheInputs, Arc<HashSet<RepositoryId>>>);
 
 /// Everything besides the caller that the result depends on.
 struct CacheInputs {

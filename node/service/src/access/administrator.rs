@@ -15,7 +15,7 @@ use super::AccessError;
 const SETTLES_IN: Duration = Duration::from_secs(2);
 
 /// Caches the administrator token. A changed file takes effect at the next request.
-pub struct AdministratorFile {
+pub(crate) struct AdministratorFile {
     path: PathBuf,
     known: Mutex<CachedToken>,
 }
@@ -37,14 +37,14 @@ fn version_of(file: &Metadata) -> Option<FileVersion> {
 }
 
 impl AdministratorFile {
-    pub fn open(path: &str) -> Result<Self, AccessError> {
+    pub(crate) fn open(path: &str) -> Result<Self, AccessError> {
         let path = PathBuf::from(path);
         let token = Some(read(&path)?);
         Ok(Self { path, known: Mutex::new(CachedToken { token, file: None }) })
     }
 
     /// Returns the current token; `None` if the file has no valid token.
-    pub fn token(&self) -> Option<AdministratorToken> {
+    pub(crate) fn token(&self) -> Option<AdministratorToken> {
         let mut known = self.known.lock();
         let file = fs::metadata(&self.path).ok().as_ref().and_then(version_of);
         if file.is_none() || file != known.file {

@@ -22,14 +22,14 @@ use super::{Access, Control};
 use crate::config::Config;
 
 /// An unchanged sign-in is recorded again after this time.
-pub const RECORD_EVERY: Duration = Duration::minutes(10);
+pub(crate) const RECORD_EVERY: Duration = Duration::minutes(10);
 /// Maximum number of tokens, valid or not, that are read for a list of callers.
 const MAX_LISTED_TOKENS: u32 = 10_000;
 /// Maximum number of a person's grants that one request tries. The next request goes on with the older ones.
 const MAX_TRIED_GRANTS: usize = 8;
 
 #[derive(Clone, Copy)]
-pub enum Credential<'a> {
+pub(super) enum Credential<'a> {
     /// An API token whose secret is not checked yet.
     ApiToken(&'a PresentedToken),
     /// A verified token of the identity provider.
@@ -48,7 +48,7 @@ pub enum Credential<'a> {
 
 /// The reason why a sign-in does not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Ended {
+pub(super) enum Ended {
     #[error("the API token is unknown, was revoked or has expired")]
     Token,
     #[error("the administrator token was replaced")]
@@ -82,7 +82,7 @@ pub enum Ended {
 }
 
 /// Recent answers of the catalog.
-pub struct Callers {
+pub(super) struct Callers {
     tokens: CredentialCache<Uuid, Arc<KnownToken>>,
     /// By tenant and principal.
     people: CredentialCache<(String, String), Arc<PersonRecord>>,
@@ -118,7 +118,7 @@ impl Callers {
         self.people.clear();
     }
 
-    pub fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let days = u32::try_from(config.sign_in_days).ok().filter(|days| *days > 0);
         let hours = u32::try_from(config.unchecked_hours).unwrap_or(u32::MAX);
         Self {
@@ -144,7 +144,7 @@ impl Callers {
         self.tokens.read(id, freshness, load).await
     }
 
-    pub async fn person(
+    pub(super) async fn person(
         &self,
         catalog: &Catalog,
         Actor { tenant, principal, .. }: &Actor,
@@ -155,7 +155,7 @@ impl Callers {
     }
 
     /// Records a sign-in at the identity provider, unless one with newer claims is recorded.
-    pub async fn record(
+    pub(super) async fn record(
         &self,
         catalog: &Catalog,
         (caller, unknown): (&Actor, MissingClaims),
@@ -166,7 +166,7 @@ impl Callers {
     }
 }
 
-pub fn is_signed_out(person: &PersonRecord, signed_in_at: OffsetDateTime) -> bool {
+pub(super) fn is_signed_out(person: &PersonRecord, signed_in_at: OffsetDateTime) -> bool {
     person.signed_out_at.is_some_and(|at| signed_in_at <= at)
 }
 

@@ -13,13 +13,13 @@ use parking_lot::Mutex;
 
 /// How long a confirmed credential is accepted without another query. Revoking a token waits for
 /// this time, after which no node accepts it.
-pub const CONFIRMED_FOR: Duration = Duration::from_secs(1);
+pub(crate) const CONFIRMED_FOR: Duration = Duration::from_secs(1);
 /// How long a credential is accepted while the catalog is unavailable.
 const GRACE: Duration = Duration::from_secs(600);
 const MAX_ENTRIES: usize = 4096;
 
 /// How recent the catalog's answer must be.
-pub enum Freshness {
+pub(super) enum Freshness {
     /// The catalog is queried, and its failure is an error.
     Current,
     /// An answer within [`CONFIRMED_FOR`], or within [`GRACE`] if the catalog fails.
@@ -29,7 +29,7 @@ pub enum Freshness {
 }
 
 /// Records of credentials, each with the time of its last confirmation.
-pub struct CredentialCache<K, V>(Mutex<HashMap<K, (V, Instant)>>);
+pub(crate) struct CredentialCache<K, V>(Mutex<HashMap<K, (V, Instant)>>);
 
 impl<K, V> Default for CredentialCache<K, V> {
     fn default() -> Self {
@@ -39,7 +39,7 @@ impl<K, V> Default for CredentialCache<K, V> {
 
 impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
     /// Returns a cached record that is fresh enough, or else the result of `load`.
-    pub async fn read(
+    pub(crate) async fn read(
         &self,
         key: K,
         freshness: Freshness,
@@ -83,7 +83,7 @@ impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
 
     /// Returns the record of a credential that was confirmed within [`GRACE`]. For use only while
     /// the catalog is unavailable.
-    pub fn get_during_outage(&self, key: &K) -> Option<V> {
+    pub(crate) fn get_during_outage(&self, key: &K) -> Option<V> {
         self.get_within(key, GRACE)
     }
 
@@ -92,11 +92,11 @@ impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
         all.get(key).filter(|(_, at)| at.elapsed() < longest).map(|(value, _)| value.clone())
     }
 
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.0.lock().clear();
     }
 
-    pub fn forget(&self, key: &K) {
+    pub(crate) fn forget(&self, key: &K) {
         self.0.lock().remove(key);
     }
 }

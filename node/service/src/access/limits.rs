@@ -22,7 +22,7 @@ const MAX_ENTRIES: usize = 10_000;
 /// A principal is assured of one such share of its tenant's rate.
 const RATE_SHARES: u32 = 64;
 
-pub struct Limits {
+pub(super) struct Limits {
     principal: Allowance,
     tenant: Allowance,
     address: Allowance,
@@ -100,7 +100,7 @@ enum LimitKind {
 }
 
 impl Limits {
-    pub fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         Self {
             principal: Allowance {
                 per_second: config.principal_requests_per_second,
@@ -120,7 +120,11 @@ impl Limits {
 
     /// Counts a request, unless it exceeds a limit. The administrator token has no limits, so that
     /// administrators can act while a client exhausts them.
-    pub fn begin(&self, caller: &Actor, now: Instant) -> Result<Option<InProgress>, Exceeded> {
+    pub(super) fn begin(
+        &self,
+        caller: &Actor,
+        now: Instant,
+    ) -> Result<Option<InProgress>, Exceeded> {
         if caller.sign_in == SignInMethod::AdministratorToken {
             return Ok(None);
         }

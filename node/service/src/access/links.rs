@@ -22,7 +22,7 @@ const MAX_LOGIN_BYTES: usize = 255;
 /// The claims in which GitLab and Gitea, as identity providers, give a login.
 const LOGIN_CLAIMS: [&str; 2] = ["preferred_username", "nickname"];
 
-pub struct LinkOptions {
+pub(crate) struct LinkOptions {
     by_forge: HashMap<String, LinkSettings>,
     /// The URL of [`PAGE`], or words for it if the server's address is unknown.
     page: String,
@@ -35,7 +35,7 @@ pub struct LinkOptions {
 }
 
 impl LinkOptions {
-    pub fn new(config: &Config) -> Result<Self, AccessError> {
+    pub(crate) fn new(config: &Config) -> Result<Self, AccessError> {
         let all = &config.forge_links.0;
         // The files are read again at each use. Reading them here reports a wrong path at the start.
         for file in all.iter().filter_map(|one| one.client_secret_file.as_deref()) {
@@ -237,7 +237,7 @@ impl Access {
 
     /// Makes a person's links follow the claims of a sign-in. A link of an administrator stays. So does one whose claim
     /// is missing: people can decline a scope, and might be matched by name without the link.
-    pub async fn link_by_claims(
+    pub(crate) async fn link_by_claims(
         &self,
         caller: &Actor,
         claim: &(dyn Fn(&str) -> Option<String> + Sync),

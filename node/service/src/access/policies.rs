@@ -29,7 +29,7 @@ struct Version {
     number: u64,
 }
 
-pub struct Policies {
+pub(super) struct Policies {
     /// A file, or a folder with `*.cedar` files. `None` stands for the catalog, where the built-in policies apply until
     /// someone stores others.
     path: Option<PathBuf>,
@@ -86,7 +86,7 @@ pub enum LoadError {
 }
 
 impl Policies {
-    pub async fn load(path: Option<PathBuf>, catalog: &Catalog) -> Result<Self, LoadError> {
+    pub(super) async fn load(path: Option<PathBuf>, catalog: &Catalog) -> Result<Self, LoadError> {
         let rewinds = catalog.rewinds();
         let (version, documents) = read(path.as_deref(), catalog, None).await?;
         let policies = evaluator(documents.as_ref(), catalog).await?;
@@ -104,12 +104,12 @@ impl Policies {
         })
     }
 
-    pub fn now(&self) -> Arc<PolicyEvaluator> {
+    pub(super) fn now(&self) -> Arc<PolicyEvaluator> {
         Arc::clone(&self.now.read())
     }
 
     /// Returns the version in force; 0 for the built-in policies, `None` for policies from files.
-    pub fn version(&self) -> Option<u64> {
+    pub(super) fn version(&self) -> Option<u64> {
         self.path.is_none().then(|| self.version.lock().number)
     }
 

@@ -14,10 +14,13 @@ use crate::sets::names::{Reference, full_name};
 
 /// The stored sets that policies name, in all tenants, each with its index in
 /// [`PolicyEvaluator::sets`].
-pub struct PolicySets(Vec<(usize, SavedItem)>);
+pub(crate) struct PolicySets(Vec<(usize, SavedItem)>);
 
 impl PolicySets {
-    pub async fn read(policies: &PolicyEvaluator, catalog: &Catalog) -> Result<Self, CatalogError> {
+    pub(crate) async fn read(
+        policies: &PolicyEvaluator,
+        catalog: &Catalog,
+    ) -> Result<Self, CatalogError> {
         let named = policies.sets();
         let references: Vec<_> = named.iter().filter_map(|name| Reference::parse(name)).collect();
         let names: Vec<&str> = references.iter().map(|reference| &*reference.name).collect();
@@ -36,14 +39,14 @@ impl PolicySets {
         named.filter(|(place, _)| !exists(*place)).map(|(_, name)| name.clone()).collect()
     }
 
-    pub fn revision(&self) -> u128 {
+    pub(crate) fn revision(&self) -> u128 {
         let parts = self.0.iter().map(|(place, item)| (place, &item.tenant, &item.definition));
         xxh3_128(&json(&parts.collect::<Vec<_>>()))
     }
 
     /// Attaches the members of the sets to the policies. A set contains only repositories of its
     /// own tenant.
-    pub fn apply(self, policies: PolicyEvaluator) -> Result<PolicyEvaluator, PolicyError> {
+    pub(crate) fn apply(self, policies: PolicyEvaluator) -> Result<PolicyEvaluator, PolicyError> {
         let revision = self.revision();
         let missing = self.missing(&policies);
         let mut of_tenants: HashMap<String, Vec<(usize, Members)>> = HashMap::new();

@@ -22,7 +22,7 @@ use super::settings::claim_settings;
 use super::{Access, AccessError, Control};
 use crate::config::Config;
 
-pub struct TrustedProxy {
+pub(crate) struct TrustedProxy {
     pub proxy: Proxy,
     /// The addresses from which the headers are accepted; `None` accepts a signed token from any address.
     addresses: Option<Networks>,
@@ -43,7 +43,7 @@ pub enum ProxyFailure {
 }
 
 impl TrustedProxy {
-    pub fn open(config: &Config) -> Result<Option<Self>, AccessError> {
+    pub(crate) fn open(config: &Config) -> Result<Option<Self>, AccessError> {
         let addresses = config.proxy_addresses.clone();
         if let Some(user) = &config.proxy_user_header.0 {
             let settings = claim_settings(config, Settings::new("", ""))?;

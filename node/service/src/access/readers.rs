@@ -24,7 +24,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of people in such a request. The others join with their next search.
 const MAX_WAITING: usize = 200;
 
-pub struct ForgeReaders {
+pub(crate) struct ForgeReaders {
     loaded: RwLock<VersionedReaders>,
     /// `loaded` has every change before this time, in milliseconds.
     confirmed_at: AtomicI64,
@@ -56,7 +56,7 @@ struct VersionedReaders {
 
 impl ForgeReaders {
     /// `same_names` is as for [`ReaderTables::new`].
-    pub async fn load(
+    pub(crate) async fn load(
         catalog: &Catalog,
         same_names: BTreeSet<String>,
     ) -> Result<Self, CatalogError> {
@@ -67,16 +67,16 @@ impl ForgeReaders {
         Ok(loaded)
     }
 
-    pub fn now(&self) -> Option<Arc<Permissions>> {
+    pub(crate) fn now(&self) -> Option<Arc<Permissions>> {
         self.loaded.read().now.clone()
     }
 
-    pub fn links(&self) -> ForgeLinks {
+    pub(crate) fn links(&self) -> ForgeLinks {
         self.loaded.read().links.clone()
     }
 
     /// Like [`Self::now`], with the log of their changes.
-    pub fn with_changes(&self) -> (Option<Arc<Permissions>>, ChangeLog) {
+    pub(crate) fn with_changes(&self) -> (Option<Arc<Permissions>>, ChangeLog) {
         let loaded = self.loaded.read();
         (loaded.now.clone(), loaded.changes.clone())
     }
@@ -115,7 +115,7 @@ impl ForgeReaders {
     }
 
     /// Loads the changes of the permissions if their version has changed. After an error, the old permissions remain.
-    pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
+    pub(crate) async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         let asked_at = now();
         self.refresh_to(catalog, catalog.readers_version().await?, asked_at).await
     }

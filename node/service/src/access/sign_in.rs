@@ -22,7 +22,7 @@ use super::proxy::TrustedProxy;
 use super::sessions::SESSION_PREFIX;
 use super::{Access, Control};
 
-pub struct SignInMethods {
+pub(crate) struct SignInMethods {
     pub administrator: Option<AdministratorFile>,
     pub provider: Option<Arc<Provider>>,
     pub github: Option<Arc<GitHub>>,
@@ -31,7 +31,7 @@ pub struct SignInMethods {
 
 impl SignInMethods {
     /// Returns whether people can sign in with a method.
-    pub fn accepts(&self, method: SignInMethod) -> bool {
+    pub(crate) fn accepts(&self, method: SignInMethod) -> bool {
         match method {
             SignInMethod::OpenId => self.provider.is_some(),
             SignInMethod::GitHub => self.github.is_some(),

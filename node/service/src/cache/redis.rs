@@ -35,7 +35,7 @@ const CONCURRENT_WRITES: usize = 16;
 /// Minimal time between two log lines about the same problem.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-pub struct Redis {
+pub(crate) struct Redis {
     shared: Arc<Shared>,
 }
 
@@ -80,7 +80,7 @@ impl Redis {
     /// # Panics
     ///
     /// Outside of a Tokio runtime.
-    pub fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
+    pub(crate) fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
         let state = ConnectionState { log_next_connection: true, ..ConnectionState::default() };
         let shared = Arc::new(Shared {
             runtime: Handle::current(),

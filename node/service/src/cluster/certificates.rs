@@ -12,7 +12,7 @@ use crate::certificates::{self, Purpose, reload};
 use crate::config::Config;
 
 /// Reloads changed files until the node has ended.
-pub async fn follow(mut current: PeerTls, peers: Weak<Peers>, config: Config) {
+pub(super) async fn follow(mut current: PeerTls, peers: Weak<Peers>, config: Config) {
     let poll = || {
         let peers = peers.upgrade()?;
         Some(refresh(&mut current, start::tls(&config), &peers))
@@ -21,7 +21,7 @@ pub async fn follow(mut current: PeerTls, peers: Weak<Peers>, config: Config) {
 }
 
 /// Lets the status and the metrics report when the certificate expires.
-pub fn note_expiry(tls: &PeerTls) {
+pub(crate) fn note_expiry(tls: &PeerTls) {
     let chain = reload::parse_certificates(&tls.certificate).unwrap_or_default();
     certificates::note(Purpose::Nodes, chain.first(), &Arc::new(aws_lc_rs::default_provider()));
 }

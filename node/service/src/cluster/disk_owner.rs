@@ -31,12 +31,12 @@ pub(super) struct DiskOwner {
 }
 
 impl DiskOwner {
-    pub fn read(folder: &Path) -> Option<Self> {
+    pub(super) fn read(folder: &Path) -> Option<Self> {
         serde_json::from_slice(&std::fs::read(folder.join(FILE)).ok()?).ok()
     }
 
     /// A failure is only logged, because a node with a full disk still answers searches.
-    pub fn save(&self, folder: &Path) {
+    pub(super) fn save(&self, folder: &Path) {
         if Self::read(folder).as_ref() != Some(self)
             && let Err(error) = write_durably(&folder.join(FILE), &json(self))
         {
@@ -45,7 +45,11 @@ impl DiskOwner {
     }
 
     /// Fails, and leaves the gossip, if a node runs with this owner's Raft id.
-    pub async fn check_gone(&self, membership: &Membership, data: &Path) -> Result<(), StartError> {
+    pub(crate) async fn check_gone(
+        &self,
+        membership: &Membership,
+        data: &Path,
+    ) -> Result<(), StartError> {
         let Self { name, raft_id } = self;
         let mut peers = membership.peers();
         let begun = Instant::now();

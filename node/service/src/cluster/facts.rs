@@ -25,7 +25,7 @@ static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
 
 /// Returns the space on a folder's disk; zeros if the system does not report it.
-pub fn disk(folder: &Path) -> DiskSpace {
+pub(super) fn disk(folder: &Path) -> DiskSpace {
     DiskSpace::of(folder).unwrap_or_else(|error| {
         tracing::warn!(%error, folder = %folder.display(), "cannot read the free disk space");
         DiskSpace::default()
@@ -34,7 +34,7 @@ pub fn disk(folder: &Path) -> DiskSpace {
 
 /// Returns the one-minute load average per processor, in thousandths; 0 if the system does not
 /// report it.
-pub fn load_permille() -> u32 {
+pub(super) fn load_permille() -> u32 {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: f64 = text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or(0.0);
     (load * 1000.0 / *PROCESSORS as f64) as u32
@@ -44,7 +44,7 @@ pub fn load_permille() -> u32 {
 const QUORUM_LOST: u64 = 5_000;
 
 /// Returns whether a node leads and a majority follows it.
-pub fn leads(status: &consensus::Status) -> bool {
+pub(super) fn leads(status: &consensus::Status) -> bool {
     let has_quorum = status.quorum_ack_millis.is_some_and(|millis| millis < QUORUM_LOST);
     status.is_leader() && (has_quorum || status.voters.len() == 1)
 }

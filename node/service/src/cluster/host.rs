@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use super::metrics::ClusterMetrics;
 
-pub struct Host {
+pub(super) struct Host {
     manager: Arc<RepoManager>,
     metrics: Arc<ClusterMetrics>,
     /// The last list, with [`RepoManager::shard_changes`] from before it.
@@ -18,7 +18,7 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn new(manager: Arc<RepoManager>, metrics: Arc<ClusterMetrics>) -> Self {
+    pub(super) fn new(manager: Arc<RepoManager>, metrics: Arc<ClusterMetrics>) -> Self {
         Self { manager, metrics, left_behind: Mutex::default() }
     }
 }

@@ -162,7 +162,7 @@ pub struct ClusterGauges {
 }
 
 impl ClusterMetrics {
-    pub fn backed_up(&self, last: &LastBackups) {
+    pub(crate) fn backed_up(&self, last: &LastBackups) {
         let seconds = |at: Option<SystemTime>| {
             let since = at.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
             since.unwrap_or_default().as_secs_f64()
@@ -218,26 +218,26 @@ impl ClusterMetrics {
         self.resumed.inc();
     }
 
-    pub fn restored(&self, source: &'static str, bytes: u64, elapsed: Duration) {
+    pub(crate) fn restored(&self, source: &'static str, bytes: u64, elapsed: Duration) {
         let labels = [("source", source)];
         self.restores.get_or_create(&labels).inc();
         self.restored_bytes.get_or_create(&labels).inc_by(bytes);
         self.restore_duration.get_or_create(&labels).observe(elapsed.as_secs_f64());
     }
 
-    pub fn restore_failed(&self) {
+    pub(crate) fn restore_failed(&self) {
         self.restore_failures.inc();
     }
 
-    pub fn owners_changed(&self, changes: u64) {
+    pub(crate) fn owners_changed(&self, changes: u64) {
         self.owner_changes.inc_by(changes);
     }
 
-    pub fn move_ended(&self, outcome: &'static str) {
+    pub(crate) fn move_ended(&self, outcome: &'static str) {
         self.moves_ended.get_or_create(&[("outcome", outcome)]).inc();
     }
 
-    pub fn elected(&self) {
+    pub(crate) fn elected(&self) {
         self.elections.inc();
     }
 

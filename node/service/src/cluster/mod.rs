@@ -444,11 +444,6 @@ impl Cluster {
         Err(self.refusal(shard))
     }
 
-    /// Returns the program version that a node gossips.
-    pub fn version_of(&self, node: &NodeName) -> Option<String> {
-        Some(self.peers().get(node)?.facts.version.clone())
-    }
-
     fn refusal(&self, shard: proto::ShardAt) -> Status {
         let mut status = Status::failed_precondition(format!(
             "{} does not serve shard {} under epoch {}",

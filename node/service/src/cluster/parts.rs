@@ -8,7 +8,7 @@ use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_repo::PartPlacer;
 
-pub fn place_by(router: Arc<Router>) -> Arc<PartPlacer> {
+pub(crate) fn place_by(router: Arc<Router>) -> Arc<PartPlacer> {
     Arc::new(move |own, count| spread_shards(&router.map(), own, count))
 }
 

@@ -27,7 +27,7 @@ impl Cluster {
     /// Returns whether this node has had a complete routing table since its start. Before that, its
     /// searches would miss shards of other nodes. Returns true after `GOSSIP_WAIT` in any case,
     /// as nodes that have not gossiped by then are not running.
-    pub fn has_complete_routing(&self) -> bool {
+    pub(crate) fn has_complete_routing(&self) -> bool {
         if self.had_complete_routing.load(Ordering::Acquire) {
             return true;
         }
@@ -91,7 +91,7 @@ impl Cluster {
     }
 
     /// Returns why this node has never had a shard map, without which it cannot own shards; `None` if it has a map.
-    pub fn missing_map_reason(&self) -> Option<String> {
+    pub(crate) fn missing_map_reason(&self) -> Option<String> {
         let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
         (!self.has_map()).then(|| {
             if let Some(mismatch) = self.key_mismatch() {

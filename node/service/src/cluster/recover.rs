@@ -24,7 +24,8 @@ use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery
 use futures_util::future::join_all;
 use time::OffsetDateTime;
 
-pub use self::request::{RecoverRefusal, recover_if_requested};
+pub use self::request::RecoverRefusal;
+pub(crate) use self::request::recover_if_requested;
 use super::start::{self, SavedIdentity, StartError};
 use super::witnesses::Witnesses;
 use super::{FOLDER, RAFT_FOLDER, registry, restore_guard};

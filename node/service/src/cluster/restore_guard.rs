@@ -19,7 +19,7 @@ const CATALOG: (u32, u32) = (1, 1);
 /// Waits until this node may claim cold storage, or another node has claimed it. If the database
 /// names a cluster and cold storage is empty, the backup of cold storage must be restored first.
 /// Also waits for cold storage and the database to answer.
-pub async fn wait_for_restore(
+pub(crate) async fn wait_for_restore(
     cold: &ColdStorage,
     config: &Config,
     starting: &Starting,
@@ -89,7 +89,7 @@ pub(super) async fn open_catalog(config: &Config) -> Result<Catalog, CatalogErro
 /// # Errors
 ///
 /// When the database fails, or its number of shards differs from the configuration.
-pub async fn claim_of_database(
+pub(crate) async fn claim_of_database(
     config: &Config,
     name: &NodeName,
     token: u64,

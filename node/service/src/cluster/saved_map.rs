@@ -28,7 +28,11 @@ fn path(folder: &Path) -> PathBuf {
 /// # Errors
 ///
 /// Why there is no usable map, as text for an operator.
-pub fn read(folder: &Path, claim: &ClusterClaim, incarnation: u32) -> Result<ShardMap, String> {
+pub(super) fn read(
+    folder: &Path,
+    claim: &ClusterClaim,
+    incarnation: u32,
+) -> Result<ShardMap, String> {
     let bytes = std::fs::read(path(folder)).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => "this disk has none".to_owned(),
         _ => format!("the one on this disk cannot be read: {error}"),

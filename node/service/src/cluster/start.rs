@@ -136,7 +136,7 @@ pub fn cold_config(config: &Config) -> Result<ColdStorageConfig, StartError> {
 }
 
 /// Reads the cluster's keys, if a file is configured. A second key allows for rotation.
-pub fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
+pub(super) fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
     let Some(path) = &config.cluster_key_file.0 else { return Ok(None) };
     let path = PathBuf::from(path);
     let text = aeterna_files::text::read(&path).map_err(file_error(&path))?;
@@ -152,7 +152,7 @@ pub fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
     Ok(Some(ClusterKeys { current: seal, other: also }))
 }
 
-pub fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
+pub(super) fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
     let settings =
         [&config.cluster_tls_ca, &config.cluster_tls_certificate, &config.cluster_tls_key];
     let [Some(ca), Some(certificate), Some(key)] = settings.map(|path| path.0.as_ref()) else {
@@ -173,7 +173,12 @@ pub fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
 }
 
 /// Other nodes reach this one at `ip`.
-pub fn gossip(config: &Config, own: &PeersConfig, generation: u64, ip: IpAddr) -> GossipConfig {
+pub(super) fn gossip(
+    config: &Config,
+    own: &PeersConfig,
+    generation: u64,
+    ip: IpAddr,
+) -> GossipConfig {
     let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
     GossipConfig {
         cluster: own.cluster,
@@ -189,12 +194,12 @@ pub fn gossip(config: &Config, own: &PeersConfig, generation: u64, ip: IpAddr) -
     }
 }
 
-pub fn name(config: &Config) -> Result<NodeName, StartError> {
+pub(super) fn name(config: &Config) -> Result<NodeName, StartError> {
     Ok(config.node_name.parse()?)
 }
 
 /// The cluster's identity and last recovery, as saved on this disk.
-pub struct SavedIdentity {
+pub(crate) struct SavedIdentity {
     pub claim: ClusterClaim,
     pub recovery: Option<Recovery>,
 }
@@ -205,7 +210,7 @@ impl SavedIdentity {
         Ok(Some(Self { claim, recovery: read_json(&folder.join(RECOVERY_FILE))? }))
     }
 
-    pub fn write(&self, folder: &Path) -> Result<(), StartError> {
+    pub(crate) fn write(&self, folder: &Path) -> Result<(), StartError> {
         let path = folder.join(CLAIM_FILE);
         write_durably(&path, &json(&self.claim)).map_err(file_error(&path))?;
         let Some(recovery) = &self.recovery else { return Ok(()) };
@@ -243,7 +248,9 @@ impl SavedIdentity {
     }
 }
 
-pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, StartError> {
+pub(crate) fn read_json<T: serde::de::DeserializeOwned>(
+    path: &Path,
+) -> Result<Option<T>, StartError> {
     match fs::read(path) {
         Ok(text) => {
             let read = serde_json::from_slice(&text);
@@ -255,7 +262,7 @@ pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T
 }
 
 /// The cluster's identity, and this disk's role in it.
-pub struct ClusterIdentity {
+pub(super) struct ClusterIdentity {
     pub claim: ClusterClaim,
     /// Number of recoveries of the Raft group.
     pub incarnation: u32,
@@ -265,7 +272,7 @@ pub struct ClusterIdentity {
 
 /// Reads the cluster's identity from cold storage, or claims cold storage for a new cluster. A disk
 /// that knows its cluster can start without cold storage.
-pub async fn claim(
+pub(super) async fn claim(
     folder: &Path,
     cold: &ColdStorage,
     (name, config): (&NodeName, &Config),
@@ -326,7 +333,7 @@ pub async fn claim(
 
 /// Returns the cluster that has claimed cold storage, if any. Fails if this disk belongs to another
 /// cluster.
-pub async fn known_cluster(
+pub(crate) async fn known_cluster(
     folder: &Path,
     cold: &ColdStorage,
     config: &Config,
@@ -394,7 +401,7 @@ async fn claim_with_retries(
 /// this node as outdated.
 ///
 /// `known` is the generation of a start which this disk may not know of.
-pub fn generation(folder: &Path, known: Option<u64>) -> Result<u64, StartError> {
+pub(super) fn generation(folder: &Path, known: Option<u64>) -> Result<u64, StartError> {
     let path = folder.join(GENERATION_FILE);
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let now = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
@@ -409,7 +416,7 @@ pub fn generation(folder: &Path, known: Option<u64>) -> Result<u64, StartError> 
 }
 
 /// Returns the number that identifies this disk, creating it at the first start.
-pub fn token(folder: &Path) -> Result<u64, StartError> {
+pub(super) fn token(folder: &Path) -> Result<u64, StartError> {
     let path = folder.join(TOKEN_FILE);
     match fs::read_to_string(&path) {
         Ok(text) => {

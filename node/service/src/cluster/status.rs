@@ -174,7 +174,7 @@ impl Cluster {
         lost.map(|(_, node)| node.name.to_string()).collect()
     }
 
-    pub fn gauges(&self) -> ClusterGauges {
+    pub(crate) fn gauges(&self) -> ClusterGauges {
         let view = self.view();
         let count = |states: &[&'static str], of: &dyn Fn(&str) -> usize| {
             states.iter().map(|state| (*state, of(state) as u64)).collect::<Vec<_>>()

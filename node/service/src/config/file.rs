@@ -11,7 +11,7 @@ use super::tables::Position;
 const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Entry {
+pub(super) struct Entry {
     /// The full dotted key.
     pub key: String,
     pub value: String,
@@ -24,12 +24,12 @@ pub struct Entry {
 }
 
 impl Entry {
-    pub fn line_at(&self, position: &Position) -> Option<usize> {
+    pub(crate) fn line_at(&self, position: &Position) -> Option<usize> {
         self.positions.iter().find(|(known, _)| known == position).map(|(_, line)| *line)
     }
 }
 
-pub fn read(path: &Path) -> Result<Vec<Entry>, ConfigError> {
+pub(super) fn read(path: &Path) -> Result<Vec<Entry>, ConfigError> {
     let failed = |source| ConfigError::Read { path: path.to_owned(), source };
     let size = std::fs::metadata(path).map_err(failed)?.len();
     if size > MAX_BYTES {

@@ -7,7 +7,7 @@ const OF_PROVIDER: [&str; 4] =
     ["openid.client_id", "openid.client_secret_file", "openid.audience", "openid.scopes"];
 
 /// The pods of a StatefulSet that sets only their names and addresses would each have their own repositories.
-pub fn pod_without_cluster(loaded: &Loaded) -> Option<String> {
+pub(crate) fn pod_without_cluster(loaded: &Loaded) -> Option<String> {
     let is_pod = matches!(loaded.source("node_name"), Source::Environment(_))
         && loaded.config.pod_ip.0.is_some();
     (is_pod && loaded.config.cluster_join.0.is_empty()).then(|| {
@@ -19,7 +19,7 @@ pub fn pod_without_cluster(loaded: &Loaded) -> Option<String> {
     })
 }
 
-pub fn warnings(config: &Config) -> Vec<String> {
+pub(super) fn warnings(config: &Config) -> Vec<String> {
     let (defaults, has_provider) = (Config::default(), config.openid_issuer.0.is_some());
     let mut all = Vec::new();
     for key in KEYS {

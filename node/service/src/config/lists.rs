@@ -30,26 +30,26 @@ struct Array<T> {
 }
 
 /// Wraps a TOML array, which is not a document by itself.
-pub fn as_document(text: &str) -> String {
+pub(crate) fn as_document(text: &str) -> String {
     format!("value = {text}")
 }
 
 /// The span of an error refers to [`as_document`].
-pub fn parse_array<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, toml::de::Error> {
+pub(crate) fn parse_array<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, toml::de::Error> {
     toml::from_str::<Array<T>>(&as_document(text)).map(|array| array.value)
 }
 
 /// Returns the entries of a text with commas.
-pub fn entries(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn entries(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|entry| !entry.is_empty())
 }
 
-pub fn is_list(key: &str) -> bool {
+pub(super) fn is_list(key: &str) -> bool {
     [LISTS, OF_WORDS, WITH_COMMAS].iter().any(|keys| keys.contains(&key))
 }
 
 /// Converts the TOML array of a list into a text with commas. Other values, such as `[::1]:8082`, stay as they are.
-pub fn joined<'a>(key: &str, value: &'a str) -> Result<Cow<'a, str>, String> {
+pub(super) fn joined<'a>(key: &str, value: &'a str) -> Result<Cow<'a, str>, String> {
     let array = is_list(key).then(|| parse_array::<toml::Value>(value).ok());
     let Some(array) = array.flatten() else { return Ok(value.into()) };
     let texts: Option<Vec<&str>> = array.iter().map(toml::Value::as_str).collect();

@@ -16,18 +16,18 @@ pub struct Position {
 }
 
 #[derive(Debug)]
-pub struct TableError {
+pub(crate) struct TableError {
     /// `None` if the value is no array of tables.
     pub position: Option<Position>,
     reason: String,
 }
 
 impl TableError {
-    pub fn in_table(table: usize, reason: impl ToString) -> Self {
+    pub(crate) fn in_table(table: usize, reason: impl ToString) -> Self {
         Self { position: Some(Position { table, key: None }), reason: reason.to_string() }
     }
 
-    pub fn at_key(table: usize, key: &str, reason: impl ToString) -> Self {
+    pub(crate) fn at_key(table: usize, key: &str, reason: impl ToString) -> Self {
         let position = Position { table, key: Some(key.to_owned()) };
         Self { position: Some(position), reason: reason.to_string() }
     }
@@ -48,7 +48,7 @@ impl fmt::Display for TableError {
     }
 }
 
-pub fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, TableError> {
+pub(crate) fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, TableError> {
     parse_array(text).map_err(|error| TableError {
         position: error.span().and_then(|span| position_at(&as_document(text), span.start)),
         reason: error.message().trim_end().to_owned(),

@@ -12,9 +12,9 @@ use super::lists::entries;
 use super::tables::Position;
 
 /// Inclusive bounds of a number.
-pub type Bounds = Option<(u64, u64)>;
+pub(super) type Bounds = Option<(u64, u64)>;
 
-pub trait Setting: Sized {
+pub(super) trait Setting: Sized {
     /// Whether the value is written without quotes in the file.
     const BARE: bool = false;
 
@@ -31,7 +31,7 @@ pub trait Setting: Sized {
 }
 
 /// Returns the choice that is shown as `text`.
-pub fn choose<T: Setting + Copy>(all: &[T], text: &str, names: &str) -> Result<T, String> {
+pub(super) fn choose<T: Setting + Copy>(all: &[T], text: &str, names: &str) -> Result<T, String> {
     all.iter().copied().find(|one| one.show() == text).ok_or_else(|| format!("expected {names}"))
 }
 
@@ -105,9 +105,9 @@ impl Setting for bool {
 pub struct ListenAddress(pub SocketAddr);
 
 impl ListenAddress {
-    pub const DEFAULT_PORT: u16 = aeterna_node_api::DEFAULT_ADDRESS.port();
+    pub(crate) const DEFAULT_PORT: u16 = aeterna_node_api::DEFAULT_ADDRESS.port();
 
-    pub fn loopback(port: u16) -> Self {
+    pub(crate) fn loopback(port: u16) -> Self {
         Self(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port))
     }
 }
@@ -192,7 +192,7 @@ const MAX_REDIS_SERVERS: usize = 100;
 
 impl RedisUrl {
     /// Returns the URLs with their passwords. Use them only to connect.
-    pub fn servers(&self) -> &[Url] {
+    pub(crate) fn servers(&self) -> &[Url] {
         &self.0
     }
 }

@@ -217,7 +217,7 @@ impl Metrics {
     }
 
     /// Counts a cache lookup, which ends with `hit`, `miss` or `unavailable`.
-    pub fn cache_lookup(&self, kind: &'static str, outcome: &'static str) {
+    pub(crate) fn cache_lookup(&self, kind: &'static str, outcome: &'static str) {
         self.node.cache_lookups.get_or_create(&[("kind", kind), ("outcome", outcome)]).inc();
     }
 

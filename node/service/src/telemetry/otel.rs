@@ -46,7 +46,7 @@ struct Variables<F> {
 
 /// Returns the exporter's configuration, or `None` if traces are not sent, and warnings about
 /// invalid variables.
-pub fn exporter_config(
+pub(crate) fn exporter_config(
     config: &Config,
     read: impl Fn(&str) -> Option<String>,
 ) -> (Option<ExporterConfig>, Vec<String>) {

@@ -15,9 +15,9 @@ use tracing_subscriber::layer;
 const TARGET: &str = "sqlx::query";
 
 #[derive(Debug)]
-pub struct Statements(pub SdkTracer);
+pub(crate) struct Statements(pub SdkTracer);
 
-pub fn is_statement(metadata: &Metadata<'_>) -> bool {
+pub(crate) fn is_statement(metadata: &Metadata<'_>) -> bool {
     metadata.is_event() && metadata.target() == TARGET
 }
 

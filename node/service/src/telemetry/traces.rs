@@ -88,7 +88,7 @@ impl Traces {
         Ok(Self { provider, _runtime: runtime })
     }
 
-    pub fn tracer(&self) -> SdkTracer {
+    pub(crate) fn tracer(&self) -> SdkTracer {
         self.provider.tracer("aeterna")
     }
 }

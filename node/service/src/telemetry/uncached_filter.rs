@@ -14,7 +14,7 @@ use tracing_subscriber::layer::{Context, Filter};
 /// A filter that is evaluated for each log line and span, unless it rejects their call site
 /// altogether.
 #[derive(Debug)]
-pub struct UncachedFilter<F>(pub F);
+pub(crate) struct UncachedFilter<F>(pub F);
 
 impl<S, F: Filter<S>> Filter<S> for UncachedFilter<F> {
     fn enabled(&self, metadata: &Metadata<'_>, context: &Context<'_, S>) -> bool {

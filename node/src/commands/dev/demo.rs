@@ -18,10 +18,10 @@ use super::RunningNode;
 use super::samples::SAMPLES;
 
 /// With the default heartbeat timeout, the cluster takes about twice as long to heal.
-pub const SETTINGS: [(&str, &str); 2] =
+pub(super) const SETTINGS: [(&str, &str); 2] =
     [("cluster.replicas", "2"), ("cluster.heartbeat_timeout_seconds", "5")];
 /// Fewer nodes lose their majority with one node, and the samples do not fill enough shards for more.
-pub const NODES: RangeInclusive<u32> = 3..=8;
+pub(super) const NODES: RangeInclusive<u32> = 3..=8;
 /// Number of voters with which the Raft group survives the loss of one.
 const VOTERS: usize = 3;
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -29,10 +29,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const REPOSITORIES: [&str; 3] = ["api", "v1", "repos"];
 
 /// The repositories that each node owns, by the node's name.
-pub type Owned = BTreeMap<String, Vec<Repository>>;
+pub(super) type Owned = BTreeMap<String, Vec<Repository>>;
 
 /// Writes the samples into `folder`, and returns when they are indexed and copied.
-pub async fn prepare(nodes: &[RunningNode], folder: &Path) -> Result<Owned, CommandError> {
+pub(super) async fn prepare(nodes: &[RunningNode], folder: &Path) -> Result<Owned, CommandError> {
     let Some(RunningNode { client, .. }) = nodes.first() else { return Ok(Owned::new()) };
     retry("form the cluster", || check_cluster(client, nodes.len())).await?;
     eprintln!("Indexing {} repositories of sample code...", SAMPLES.len());

@@ -12,7 +12,7 @@ use super::demo::Owned;
 const OUTAGE_SECONDS: u32 = 15;
 
 /// Describes a cluster with the user's own repositories.
-pub fn plain(nodes: &[RunningNode]) -> String {
+pub(super) fn plain(nodes: &[RunningNode]) -> String {
     let program = program();
     let table = columns(["NODE", "PID", "ADDRESS"], nodes.iter().map(row).collect());
     let commands = [format!("{program} repo add . --wait"), format!("{program} cluster status")];
@@ -25,7 +25,7 @@ pub fn plain(nodes: &[RunningNode]) -> String {
 
 /// Describes the demonstration. The nodes to kill are those with the most repositories, other than the one to search:
 /// first one, and then as many as make a majority.
-pub fn demo(nodes: &[RunningNode], owned: &Owned) -> String {
+pub(super) fn demo(nodes: &[RunningNode], owned: &Owned) -> String {
     let names = |node: &RunningNode| {
         let repositories = owned.get(&node.addresses.name).into_iter().flatten();
         Vec::from_iter(repositories.map(|repository| repository.name.as_str()))

@@ -9,7 +9,7 @@ use tokio::process::Command;
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub struct Sample {
+pub(super) struct Sample {
     pub name: &'static str,
     /// The name and the text of each file.
     files: &'static [(&'static str, &'static str)],
@@ -24,7 +24,7 @@ macro_rules! samples {
     };
 }
 
-pub const SAMPLES: &[Sample] = samples![
+pub(super) const SAMPLES: &[Sample] = samples![
     "access" in "access/src": "audit.rs" "token.rs";
     "codec" in "cluster/src": "codec.rs" "name.rs";
     "forges" in "repo/forge/src": "gerrit.rs" "pages.rs";
@@ -41,7 +41,7 @@ pub const SAMPLES: &[Sample] = samples![
 
 impl Sample {
     /// Creates a git repository with one commit.
-    pub async fn write(&self, folder: &Path) -> io::Result<()> {
+    pub(super) async fn write(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
         for (name, text) in self.files {
             fs::write(folder.join(name), text)?;

@@ -19,7 +19,7 @@ use super::{Failure, Progress, exists};
 
 const UPLOADS_AT_ONCE: usize = 4;
 
-pub struct GitData {
+pub(super) struct GitData {
     pub repositories: Vec<Arc<Repository>>,
     /// The repositories that were skipped, each with the reason.
     pub skipped: Vec<String>,
@@ -41,7 +41,7 @@ enum Content {
 }
 
 impl GitData {
-    pub async fn find(source: &Source, may_skip: bool) -> Result<Self, Failure> {
+    pub(super) async fn find(source: &Source, may_skip: bool) -> Result<Self, Failure> {
         let (config, catalog) = (&source.settings.config, &source.snapshot.catalog);
         let (place, mirrors) = (cold_config(config)?, std::path::absolute(&config.base_path)?);
         let archives = exists(&place).then(|| ColdStorage::open(place, config.cold_limits()));
@@ -109,13 +109,13 @@ impl GitData {
         Ok(())
     }
 
-    pub fn summary(&self) -> Vec<(&'static str, u64)> {
+    pub(super) fn summary(&self) -> Vec<(&'static str, u64)> {
         let code = self.repositories.iter();
         let code = code.filter(|one| !StoredUrl::read(&one.url).is_of_documents());
         vec![("repositories", code.count() as u64), ("archives", self.ids().1.len() as u64)]
     }
 
-    pub fn size(&self) -> HumanBytes {
+    pub(super) fn size(&self) -> HumanBytes {
         HumanBytes(self.uploads.iter().map(|upload| upload.bytes).sum())
     }
 
@@ -132,12 +132,16 @@ impl GitData {
     }
 
     /// The server may have run since an interrupted import, and removed repositories or credentials.
-    pub async fn prune(&self, cold: &ColdStorage, shares_bucket: bool) -> Result<(), Failure> {
+    pub(super) async fn prune(
+        &self,
+        cold: &ColdStorage,
+        shares_bucket: bool,
+    ) -> Result<(), Failure> {
         let (mirrors, archives) = self.ids();
         Ok(cold.prune_import(&mirrors, (!shares_bucket).then_some(&archives)).await?)
     }
 
-    pub async fn upload(
+    pub(super) async fn upload(
         &mut self,
         cold: &Arc<ColdStorage>,
         source: &Source,

@@ -24,7 +24,7 @@ const OWN_SETTINGS: [&str; 8] = [
     "http.tls_",
 ];
 
-pub struct Note {
+pub(super) struct Note {
     text: String,
     items: Vec<String>,
 }
@@ -54,7 +54,7 @@ impl fmt::Display for Note {
     }
 }
 
-pub async fn all(
+pub(super) async fn all(
     source: &Source,
     node: &Loaded,
     (git_data, secrets): (&GitData, &Secrets),

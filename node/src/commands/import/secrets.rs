@@ -14,7 +14,7 @@ use aeterna_repo::cold_storage::{ColdCredentials, ColdStorage};
 use super::Failure;
 use super::source::{ELSEWHERE, Source};
 
-pub struct Secrets {
+pub(super) struct Secrets {
     pub credentials: Vec<Credential>,
     /// The server's key file, if the cluster lacks one of its keys. The secrets of webhooks are derived from them.
     pub missing_keys: Option<PathBuf>,
@@ -23,7 +23,7 @@ pub struct Secrets {
 
 impl Secrets {
     /// Decrypts all secrets, and replaces those in the snapshot of the catalog.
-    pub async fn read(source: &Source, node: &Config) -> Result<Self, Failure> {
+    pub(super) async fn read(source: &Source, node: &Config) -> Result<Self, Failure> {
         let (server, catalog) = (&source.settings.config, &source.snapshot.catalog);
         let (server_keys, cluster_keys) = (key_path(server, false), key_path(node, true));
         let documents = FolderDocuments::new(server.data.join(CREDENTIALS_FOLDER));
@@ -61,7 +61,7 @@ impl Secrets {
         Ok(Self { credentials, missing_keys: (!has_all).then_some(server_keys), cluster_keys })
     }
 
-    pub async fn upload(&self, cold: &Arc<ColdStorage>) -> Result<(), Failure> {
+    pub(super) async fn upload(&self, cold: &Arc<ColdStorage>) -> Result<(), Failure> {
         if !self.credentials.is_empty() {
             let cluster = store(ColdCredentials::new(Arc::clone(cold)), self.cluster_keys.clone());
             cluster.import(&self.credentials).await?;

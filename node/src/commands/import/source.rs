@@ -12,9 +12,9 @@ use aeterna_repo::catalog::import::Snapshot;
 use super::{ClusterImportArgs, Failure};
 use crate::serve::folders::{leads_to, lock};
 
-pub const ELSEWHERE: &str = "if the server keeps it elsewhere, add --from-config";
+pub(super) const ELSEWHERE: &str = "if the server keeps it elsewhere, add --from-config";
 
-pub struct Source {
+pub(super) struct Source {
     pub settings: Loaded,
     pub snapshot: Snapshot,
     /// Changes when the server writes to its catalog.
@@ -24,7 +24,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub async fn open(args: &ClusterImportArgs, shards: u32) -> Result<Self, Failure> {
+    pub(super) async fn open(args: &ClusterImportArgs, shards: u32) -> Result<Self, Failure> {
         let folder = args.folder.canonicalize()?;
         let data = ("data".to_owned(), folder.display().to_string());
         let flags = args.from_set.iter().cloned().chain([data]);
@@ -54,7 +54,7 @@ impl Source {
         Ok(Self { settings, snapshot, stamp, temporary, _locks: locks })
     }
 
-    pub fn contains(&self, path: &Path) -> bool {
+    pub(super) fn contains(&self, path: &Path) -> bool {
         std::path::absolute(path).is_ok_and(|path| leads_to(&self.settings.config.data, &path))
     }
 }
@@ -104,7 +104,7 @@ fn copy_catalog(from: &Path, to: &Path) -> io::Result<String> {
 }
 
 /// A private folder that is removed on drop.
-pub struct TemporaryFolder(pub PathBuf);
+pub(super) struct TemporaryFolder(pub PathBuf);
 
 impl TemporaryFolder {
     /// The name follows from the server's folder, so that the next import removes the files of a killed one.
@@ -114,7 +114,7 @@ impl TemporaryFolder {
         Self::create(std::path::absolute(std::env::temp_dir())?.join(name))
     }
 
-    pub fn create(path: PathBuf) -> Result<Self, Failure> {
+    pub(super) fn create(path: PathBuf) -> Result<Self, Failure> {
         let created = match fs::remove_dir_all(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
             _ => DirBuilder::new().mode(0o700).create(&path),

@@ -19,7 +19,7 @@ pub fn removable(query: &Query) -> Vec<Removable<'_>> {
 }
 
 /// Returns the filters to which a facet can add alternatives.
-pub fn selections(query: &Query) -> Vec<Choice<'_>> {
+pub(crate) fn selections(query: &Query) -> Vec<Choice<'_>> {
     // In a phrase, parentheses would be searched as text.
     if query.mode().pattern_type == PatternType::Phrase {
         return Vec::new();

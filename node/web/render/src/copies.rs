@@ -13,7 +13,7 @@ use super::links;
 const LIST_MARKUP: usize = 150;
 const FILE_MARKUP: usize = 60;
 
-pub struct CopyList {
+pub(crate) struct CopyList {
     pub label: String,
     /// Each file with its link.
     pub files: Vec<(CopiedFile, String)>,
@@ -25,7 +25,7 @@ pub struct CopyList {
 
 impl CopyList {
     /// Lists as many copies as fit into `most` bytes of HTML.
-    pub fn new(result: &SearchResult, query: &Query, most: usize) -> Option<Self> {
+    pub(crate) fn new(result: &SearchResult, query: &Query, most: usize) -> Option<Self> {
         let copies = result.copies.as_ref()?;
         let (mut files, mut bytes) = (Vec::new(), LIST_MARKUP);
         for file in &copies.files {

@@ -7,7 +7,7 @@ use aeterna_node_api::change_lines::name_of;
 
 /// Adds up the counts by name, most frequent first. A name that is part of another author keeps its address, since
 /// `author:` would select both.
-pub fn by_name<'a>(authors: &[(&'a str, u64)]) -> Vec<(&'a str, u64)> {
+pub(crate) fn by_name<'a>(authors: &[(&'a str, u64)]) -> Vec<(&'a str, u64)> {
     let lower: Vec<String> = authors.iter().map(|(author, _)| author.to_lowercase()).collect();
     let pairs: Vec<u128> = lower.iter().map(|author| letter_pairs(author)).collect();
     let (mut merged, mut places) = (Vec::new(), HashMap::new());

@@ -15,7 +15,7 @@ use crate::{filters, text};
 const PAGE_SIZE: u64 = 100;
 
 #[derive(Debug, Default, Deserialize)]
-pub struct AuditParameters {
+pub(crate) struct AuditParameters {
     /// Sequence number of the last record before this page.
     cursor: Option<u64>,
 }
@@ -81,7 +81,7 @@ struct AuditPage {
     older: Option<u64>,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<AuditParameters>,
 ) -> Result<Response, Problem> {

@@ -83,7 +83,7 @@ fn tile(status: &ClusterStatus, shard: &Shard, about: &Node) -> Option<Tile> {
 
 /// Returns the nodes that hold a repository with their roles, the owner of each shard first. The list is empty without a
 /// cluster, and for a visitor who may not view it.
-pub async fn holders(visitor: &Visitor, repository: &Repository) -> Vec<(String, String)> {
+pub(crate) async fn holders(visitor: &Visitor, repository: &Repository) -> Vec<(String, String)> {
     if visitor.state.cluster.is_none() || !visitor.may(Action::ViewCluster) {
         return Vec::new();
     }
@@ -152,7 +152,7 @@ impl NodeView {
     }
 }
 
-pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn show(visitor: Visitor) -> Result<Response, Problem> {
     let (status, ShardList { shards, .. }, ClusterEventList { events }) = tokio::try_join!(
         visitor.get::<ClusterStatus>("/api/v1/cluster"),
         visitor.get("/api/v1/cluster/shards"),

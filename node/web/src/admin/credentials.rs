@@ -96,14 +96,14 @@ async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, 
 }
 
 #[derive(Deserialize)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     #[serde(default)]
     cursor: usize,
     #[serde(default)]
     prefix: String,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
@@ -116,7 +116,7 @@ pub async fn list(
 }
 
 #[derive(Deserialize)]
-pub struct AddForm {
+pub(crate) struct AddForm {
     prefix: String,
     #[serde(default)]
     user: String,
@@ -139,7 +139,7 @@ fn host_keys(text: &str) -> Result<Option<String>, Problem> {
     Ok(Some(text.trim().to_owned()).filter(|keys| !keys.is_empty()))
 }
 
-pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
+pub(crate) async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
     let user = form.user.trim();
     let keys = host_keys(&form.known_hosts);
     let request = CredentialRequest {
@@ -173,13 +173,13 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
 
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
-pub enum Change {
+pub(crate) enum Change {
     Test { url: Option<String> },
     Replace { secret: Secret, known_hosts: Option<String> },
     Remove,
 }
 
-pub async fn change(
+pub(crate) async fn change(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(change): Form<Change>,

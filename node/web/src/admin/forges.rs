@@ -1,9 +1,9 @@
 //! The page that connects a forge: its address and token, a preview of its repositories, and then their progress.
 //! [`change`] and [`remove`] are the pages of one connection.
 
-pub mod change;
+pub(crate) mod change;
 mod form;
-pub mod remove;
+pub(crate) mod remove;
 mod token;
 
 use aeterna_access::{Action, without_secrets};
@@ -112,7 +112,7 @@ fn budget_facts(connection: &Connection) -> Vec<(&'static str, String)> {
     facts
 }
 
-pub async fn list(visitor: Visitor, RawQuery(query): RawQuery) -> Result<Response, Problem> {
+pub(crate) async fn list(visitor: Visitor, RawQuery(query): RawQuery) -> Result<Response, Problem> {
     let is_watching = query.as_deref() == Some("watch");
     shown(&visitor, ConnectForm::default(), Draft::default(), is_watching).await.map_err(|mut problem| {
         if problem.body().status == 403 && visitor.may(Action::ManageCredentials) {
@@ -124,7 +124,7 @@ pub async fn list(visitor: Visitor, RawQuery(query): RawQuery) -> Result<Respons
     })
 }
 
-pub async fn sync(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn sync(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     let id = Uuid::parse_str(&id).map_err(|_| nothing())?;
     visitor.act(Method::POST, &format!("/api/v1/connections/{id}/sync")).await?;
     Ok(Redirect::to("/forges?watch").into_response())
@@ -158,7 +158,10 @@ async fn shown(
     frame.send(&ForgesPage { connections, busy, lacks, is_watching, takes_http, form, draft })
 }
 
-pub async fn connect(visitor: Visitor, Form(form): Form<ConnectForm>) -> Result<Response, Problem> {
+pub(crate) async fn connect(
+    visitor: Visitor,
+    Form(form): Form<ConnectForm>,
+) -> Result<Response, Problem> {
     let request = form.request();
     let sent = match form.kind.is_empty() {
         true => preview(&visitor, &form, &request, None).await,

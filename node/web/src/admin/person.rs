@@ -10,10 +10,10 @@ use crate::visitor::Visitor;
 
 const BUILT_IN_ROLES: [&str; 4] = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR];
 /// Maximum number of roles that a form offers, and of roles and groups in a trial.
-pub const MAX_NAMES: usize = 1_000;
+pub(super) const MAX_NAMES: usize = 1_000;
 
 #[derive(Default)]
-pub struct PersonForm {
+pub(super) struct PersonForm {
     pub principal: String,
     pub roles: BTreeSet<String>,
     /// One on each line, because a group from a directory has commas in its name.
@@ -23,7 +23,7 @@ pub struct PersonForm {
 }
 
 impl PersonForm {
-    pub fn new(visitor: &Visitor) -> Self {
+    pub(super) fn new(visitor: &Visitor) -> Self {
         let policies =
             visitor.state.access.policies_in_force().filter(|_| visitor.may(Action::ViewPolicies));
         let other_roles =
@@ -31,7 +31,7 @@ impl PersonForm {
         Self { other_roles, ..Self::default() }
     }
 
-    pub fn read(visitor: &Visitor, fields: &Fields) -> Self {
+    pub(super) fn read(visitor: &Visitor, fields: &Fields) -> Self {
         Self {
             principal: fields.text("principal").to_owned(),
             roles: fields.all("role").into_iter().map(str::to_owned).collect(),
@@ -40,16 +40,16 @@ impl PersonForm {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.principal.is_empty() && self.roles.is_empty() && self.groups.is_empty()
     }
 
-    pub fn group_names(&self) -> BTreeSet<String> {
+    pub(crate) fn group_names(&self) -> BTreeSet<String> {
         entries_of(&self.groups, &['\n'])
     }
 
     /// Returns each role that is offered, and whether it is chosen.
-    pub fn choices(&self) -> Vec<(&str, bool)> {
+    pub(crate) fn choices(&self) -> Vec<(&str, bool)> {
         let mut all: Vec<&str> = BUILT_IN_ROLES.to_vec();
         let others = self.other_roles.union(&self.roles).map(String::as_str);
         all.extend(others.filter(|role| !BUILT_IN_ROLES.contains(role)).take(MAX_NAMES));

@@ -2,7 +2,7 @@
 //! `trial` lists a person's visible repositories.
 
 mod changes;
-pub mod edit;
+pub(crate) mod edit;
 mod trial;
 
 use aeterna_access::Action;
@@ -29,7 +29,7 @@ const OPEN_WARNINGS: usize = 5;
 const SOMEONE: &str = "someone";
 
 #[derive(Debug, Default, Deserialize)]
-pub struct PolicyParameters {
+pub(crate) struct PolicyParameters {
     /// Without a version, the newest is shown.
     version: Option<u64>,
     /// The version that the visitor has just saved.
@@ -104,7 +104,7 @@ impl PoliciesPage {
     }
 }
 
-pub async fn show(
+pub(crate) async fn show(
     visitor: Visitor,
     Parameters(wanted): Parameters<PolicyParameters>,
 ) -> Result<Response, Problem> {
@@ -112,7 +112,7 @@ pub async fn show(
     visitor.frame("Policies").at("/policies").send(&shown)
 }
 
-pub async fn try_in_force(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
+pub(crate) async fn try_in_force(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
     let mut shown = PoliciesPage::load(&visitor, PolicyParameters::default()).await?;
     shown.person = PersonForm::read(&visitor, &fields);
     shown.repository = fields.text("repository").to_owned();

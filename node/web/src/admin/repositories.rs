@@ -37,7 +37,7 @@ const STATES: [Stage; 5] =
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     name: String,
     state: String,
     sort: Order,
@@ -54,7 +54,7 @@ enum Order {
 }
 
 /// A repository, formatted for lists and for its own pages.
-pub struct RepositoryView {
+pub(crate) struct RepositoryView {
     pub link: String,
     pub about: Repository,
     /// Branch names with their commits.
@@ -66,7 +66,7 @@ pub struct RepositoryView {
 }
 
 impl RepositoryView {
-    pub fn new(about: Repository) -> Self {
+    pub(crate) fn new(about: Repository) -> Self {
         let progress = about.progress.map(|progress| {
             let done = match progress.percent {
                 Some(percent) => format!("{percent:.0} %"),
@@ -92,27 +92,27 @@ impl RepositoryView {
         }
     }
 
-    pub fn state(&self) -> &str {
+    pub(crate) fn state(&self) -> &str {
         label_of(&self.about.state)
     }
 
     /// Also true while the repository is being archived.
-    pub fn is_archived(&self) -> bool {
+    pub(crate) fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
     }
 
-    pub fn is_readable(&self) -> bool {
+    pub(crate) fn is_readable(&self) -> bool {
         let has_archive = self.is_archived() || self.about.any_archive().is_some();
         !self.about.revisions.is_empty() && !has_archive
     }
 
-    pub fn has_default_branch(&self) -> bool {
+    pub(crate) fn has_default_branch(&self) -> bool {
         let default = self.about.default_branch.as_ref();
         self.about.revisions.iter().any(|one| Some(&one.name) == default)
     }
 
     /// Returns whether the repository's state will change without user action.
-    pub fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.about.progress.is_some()
             || matches!(
                 &*self.about.state,
@@ -122,7 +122,7 @@ impl RepositoryView {
 }
 
 /// A repository is `approved` until its first job starts, also on a server without requests.
-pub fn label_of(state: &str) -> &str {
+pub(crate) fn label_of(state: &str) -> &str {
     if state == "approved" { "queued" } else { state }
 }
 
@@ -146,7 +146,7 @@ struct ListPage {
     draft: Draft,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
     draft: Draft,
@@ -221,7 +221,7 @@ struct DiskPage {
 
 const DISK_COLUMNS: [&str; 5] = ["On disk", "Index", "History", "Mirror", "Indexed text"];
 
-pub async fn disk(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn disk(visitor: Visitor) -> Result<Response, Problem> {
     let usage: DiskUsage = visitor.get("/api/v1/disk").await?;
     let sizes = |bytes: DiskBytes| {
         let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
@@ -234,7 +234,7 @@ pub async fn disk(visitor: Visitor) -> Result<Response, Problem> {
 }
 
 #[derive(Deserialize)]
-pub struct AddForm {
+pub(crate) struct AddForm {
     url: String,
     #[serde(default)]
     branches: String,
@@ -257,7 +257,7 @@ async fn add_or_correct(visitor: &Visitor, request: &AddRequest) -> Result<Repos
     added
 }
 
-pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
+pub(crate) async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
     let request = AddRequest {
         url: form.url.trim().to_owned(),
         name: None,
@@ -284,7 +284,11 @@ struct SetForm {
 }
 
 /// Syncs, reindexes, archives, restores, pins or removes a repository, or changes its name and branches.
-pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Response, Problem> {
+pub(crate) async fn change(
+    visitor: Visitor,
+    uri: Uri,
+    request: Request,
+) -> Result<Response, Problem> {
     let target = Target::read(uri.path());
     let Target { name, part, .. } = target.ok_or_else(nothing)?;
     if part == "set" {
@@ -323,7 +327,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
     Ok(Redirect::to(&links::repository(&name)).into_response())
 }
 
-pub fn nothing() -> Problem {
+pub(crate) fn nothing() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "not-found", "there is no such page")
 }
 
@@ -359,7 +363,11 @@ struct Overview {
 /// Maximum number of listed branches. The branch menu of a file's page offers the rest.
 const MAX_BRANCHES: usize = 100;
 
-pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
+pub(crate) async fn overview(
+    visitor: &Visitor,
+    name: &str,
+    draft: Draft,
+) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,
@@ -370,7 +378,7 @@ pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Res
 }
 
 /// Asks whether to remove a repository.
-pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+pub(crate) async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     if !visitor.may_with(Action::RemoveRepository, &repository) {
         return Err(visitor.forbidden(Action::RemoveRepository));
@@ -378,14 +386,14 @@ pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem>
     tab_page(visitor, repository, Tab::Removal, Draft::default()).await
 }
 
-pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+pub(crate) async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
     let EventList { events } = visitor.get(&events).await?;
     tab_page(visitor, repository, Tab::Events(events), Draft::default()).await
 }
 
-pub async fn not_indexed(
+pub(crate) async fn not_indexed(
     visitor: &Visitor,
     name: &str,
     cursor: Option<&str>,

@@ -19,7 +19,7 @@ use crate::{links, text};
 const STATES: [&str; 4] = ["pending", "approved", "rejected", "cancelled"];
 
 #[derive(Debug, Default, Deserialize)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     #[serde(default)]
     state: String,
     cursor: Option<String>,
@@ -35,7 +35,7 @@ struct ListPage {
     draft: Draft,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
     draft: Draft,
@@ -53,12 +53,15 @@ pub async fn list(
 }
 
 #[derive(Deserialize)]
-pub struct RequestForm {
+pub(crate) struct RequestForm {
     url: String,
     reason: String,
 }
 
-pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<Response, Problem> {
+pub(crate) async fn create(
+    visitor: Visitor,
+    Form(form): Form<RequestForm>,
+) -> Result<Response, Problem> {
     let url = form.url.trim().to_owned();
     let request = CreateRequest { url, name: None, branches: Vec::new(), reason: form.reason };
     match visitor.post::<RepositoryRequest>("/api/v1/requests", &request).await {
@@ -84,7 +87,7 @@ struct RequestPage {
     draft: Draft,
 }
 
-pub async fn show(
+pub(crate) async fn show(
     visitor: Visitor,
     Path(id): Path<String>,
     draft: Draft,
@@ -119,13 +122,13 @@ pub async fn show(
 
 /// `decision` is the name of the button that was pressed.
 #[derive(Deserialize)]
-pub struct DecisionForm {
+pub(crate) struct DecisionForm {
     decision: String,
     #[serde(default)]
     comment: String,
 }
 
-pub async fn decide(
+pub(crate) async fn decide(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(form): Form<DecisionForm>,

@@ -18,7 +18,7 @@ use crate::visitor::Visitor;
 use crate::{links, text};
 
 #[derive(Debug, Default, Deserialize)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     #[serde(default)]
     all: bool,
     cursor: Option<String>,
@@ -77,7 +77,7 @@ impl TokensPage {
     }
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
@@ -108,7 +108,7 @@ async fn issue(
     visitor.post("/api/v1/tokens", &request).await
 }
 
-pub async fn create(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
+pub(crate) async fn create(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
     let person = (!fields.all("principal").is_empty()).then(|| PersonForm::read(&visitor, &fields));
     let created = issue(&visitor, &fields, person.as_ref()).await;
     let all = person.is_some() && visitor.may(Action::ManageTokens);
@@ -133,7 +133,7 @@ pub async fn create(visitor: Visitor, fields: Fields) -> Result<Response, Proble
     Ok(response)
 }
 
-pub async fn revoke(
+pub(crate) async fn revoke(
     visitor: Visitor,
     Path(id): Path<String>,
     Parameters(list): Parameters<ListParameters>,

@@ -23,7 +23,7 @@ struct Branch {
 /// The branches that match a filter, each with a link to the current page on that branch.
 #[derive(Template)]
 #[template(path = "branches.html")]
-pub struct Branches {
+pub(crate) struct Branches {
     action: String,
     /// The kind of page, such as `blame`.
     kind: String,
@@ -34,7 +34,7 @@ pub struct Branches {
 }
 
 impl Branches {
-    pub fn new(
+    pub(crate) fn new(
         repository: &Repository,
         kind: &str,
         path: &[u8],
@@ -65,7 +65,7 @@ impl Branches {
     }
 }
 
-pub async fn get(
+pub(super) async fn get(
     visitor: &Visitor,
     name: &str,
     path: &[u8],

@@ -11,7 +11,7 @@ use crate::frame::Html;
 const MAX_URL_BYTES: usize = 500;
 
 /// Renders as much of a message as fits into about `most` bytes of HTML.
-pub fn linked(message: &str, site: Option<&Site>, most: usize) -> Html {
+pub(crate) fn linked(message: &str, site: Option<&Site>, most: usize) -> Html {
     let (message, mut html) = (message.replace("\r\n", "\n"), Html::default());
     let is_break = |character: char| character.is_whitespace() || "()[]<>\"`".contains(character);
     for piece in message.split_inclusive(is_break) {

@@ -49,7 +49,7 @@ struct Wanted {
 }
 
 /// Serves the pages `commit/REVISION`, `commits` and `compare` of a repository.
-pub async fn get(
+pub(super) async fn get(
     visitor: &Visitor,
     name: &str,
     (part, path): (&str, &[u8]),

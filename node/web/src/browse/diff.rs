@@ -34,7 +34,7 @@ const LISTED_BEFORE: usize = 40;
 /// Time after which the remaining files get simpler syntax highlighting.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(600);
 
-pub struct DiffPage {
+pub(super) struct DiffPage {
     /// The formatted number of files on all pages.
     pub count: String,
     /// Numbers of added and removed lines, if the whole diff fits on this page.
@@ -48,14 +48,14 @@ pub struct DiffPage {
     pub pages: Pages,
 }
 
-pub struct ListedFile {
+pub(super) struct ListedFile {
     pub status: String,
     pub name: Html,
     pub folder: Html,
     pub link: String,
 }
 
-pub struct ShownFile {
+pub(super) struct ShownFile {
     /// Index of the file in the whole diff.
     pub number: usize,
     pub status: String,
@@ -73,12 +73,12 @@ pub struct ShownFile {
 /// The index of a file in the diff, and the index of a line in that file's hunks.
 type Position = (usize, usize);
 
-pub fn invalid_cursor<E>(_: E) -> Problem {
+pub(crate) fn invalid_cursor<E>(_: E) -> Problem {
     ManagerError::InvalidCursor.into()
 }
 
 /// Builds one page of a diff. `ends` is the query string that names the two commits, and `first` links to page one.
-pub async fn page(
+pub(super) async fn page(
     visitor: &Visitor,
     name: &str,
     ends: &str,

@@ -38,7 +38,7 @@ use crate::visitor::Visitor;
 use crate::{filters, text};
 
 /// Maximum size of a file that is shown as a page.
-pub const MAX_SHOWN: usize = 8 << 20;
+pub(crate) const MAX_SHOWN: usize = 8 << 20;
 /// Maximum size of a file that is parsed for highlighting. Larger files are highlighted by the lexer, which is many
 /// times faster.
 const MAX_PARSED: usize = 64 << 10;
@@ -48,7 +48,7 @@ const PAGE_ENTRIES: usize = 500;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct FileParameters {
+pub(crate) struct FileParameters {
     pub rev: String,
     pub cursor: Option<String>,
     /// Depending on the page: the query whose matches are marked, the file finder's input, or the name to look up.
@@ -63,7 +63,7 @@ pub struct FileParameters {
 }
 
 /// Serves the pages below `/r/`.
-pub async fn get(
+pub(crate) async fn get(
     visitor: Visitor,
     uri: Uri,
     Parameters(wanted): Parameters<FileParameters>,
@@ -104,7 +104,7 @@ pub async fn get(
     }
 }
 
-pub struct FolderEntry {
+pub(crate) struct FolderEntry {
     pub name: String,
     pub path: Vec<u8>,
     pub link: String,
@@ -116,7 +116,7 @@ pub struct FolderEntry {
 }
 
 /// One page of a folder's entries.
-pub struct Folder {
+pub(crate) struct Folder {
     pub entries: Vec<FolderEntry>,
     pub readme: Option<Readme>,
     pub pages: Pages,
@@ -125,7 +125,7 @@ pub struct Folder {
     pub last_change: String,
 }
 
-pub async fn listed(
+pub(crate) async fn listed(
     visitor: &Visitor,
     at: &Location,
     cursor: Option<&str>,
@@ -155,7 +155,7 @@ pub async fn listed(
     })
 }
 
-pub async fn entries(visitor: &Visitor, at: &Location) -> Result<Vec<FolderEntry>, Problem> {
+pub(crate) async fn entries(visitor: &Visitor, at: &Location) -> Result<Vec<FolderEntry>, Problem> {
     let Location { repository: name, revision, .. } = at;
     let Tree { entries } = visitor.get(&at.api("/tree")).await?;
     let entries = entries.into_iter().map(|entry| {
@@ -178,7 +178,7 @@ pub async fn entries(visitor: &Visitor, at: &Location) -> Result<Vec<FolderEntry
     Ok(entries.collect())
 }
 
-pub struct Breadcrumbs {
+pub(crate) struct Breadcrumbs {
     /// The filters that the search box starts with.
     filters: String,
     pub repository: String,
@@ -191,7 +191,7 @@ pub struct Breadcrumbs {
 }
 
 impl Breadcrumbs {
-    pub fn new(repository: &Repository, kind: &str, path: &[u8], revision: &str) -> Self {
+    pub(crate) fn new(repository: &Repository, kind: &str, path: &[u8], revision: &str) -> Self {
         let name = &repository.name;
         let shown = |part: &[u8]| String::from_utf8_lossy(part).into_owned();
         let parts: Vec<&[u8]> =
@@ -217,7 +217,7 @@ impl Breadcrumbs {
         }
     }
 
-    pub fn frame(&self, visitor: &Visitor) -> Frame {
+    pub(crate) fn frame(&self, visitor: &Visitor) -> Frame {
         let title = if self.name.is_empty() { &self.repository } else { &self.name };
         let query = format!("{} ", self.filters);
         Frame { query, ..visitor.frame(&format!("{title} · {}", self.repository)) }
@@ -233,7 +233,7 @@ struct ToolPage<'a> {
 }
 
 /// Sends the file finder or name lookup: as a fragment for the browser's script, and otherwise as a whole page.
-pub fn tool(
+pub(crate) fn tool(
     visitor: &Visitor,
     repository: &Repository,
     wanted: &FileParameters,
@@ -399,7 +399,7 @@ async fn file(
 }
 
 /// Builds the file's markup and outline on blocking threads.
-pub async fn render_file(
+pub(crate) async fn render_file(
     language: Option<Language>,
     text: Vec<u8>,
     marks: Vec<Mark>,
@@ -427,7 +427,7 @@ pub async fn render_file(
 }
 
 /// Runs `work` on a blocking thread. After `deadline`, its flag tells the highlighting to stop parsing.
-pub async fn colouring<T: Send + 'static>(
+pub(crate) async fn colouring<T: Send + 'static>(
     deadline: Duration,
     work: impl FnOnce(&AtomicUsize) -> T + Send + 'static,
 ) -> Result<T, Problem> {

@@ -31,7 +31,7 @@ const MAX_WORDS: usize = 8;
 
 #[derive(Default, Template)]
 #[template(path = "finder.html")]
-pub struct Finder {
+pub(crate) struct Finder {
     action: String,
     revision: String,
     typed: String,
@@ -42,13 +42,13 @@ pub struct Finder {
 
 impl Finder {
     /// Returns the empty form, without results.
-    pub fn new(name: &str, revision: &str) -> Self {
+    pub(crate) fn new(name: &str, revision: &str) -> Self {
         let action = links::path("find", name, b"", "");
         Self { action, revision: plain(revision).into_owned(), ..Self::default() }
     }
 }
 
-pub async fn get(
+pub(super) async fn get(
     visitor: &Visitor,
     name: &str,
     wanted: &FileParameters,

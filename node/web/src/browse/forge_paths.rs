@@ -23,7 +23,7 @@ const PAGES: [(&str, &str); 6] = [
 ];
 
 /// Gives programs the API's 404 in place of a sign-in or an error for people.
-pub async fn spare_programs(request: Request, next: Next) -> Response {
+pub(crate) async fn spare_programs(request: Request, next: Next) -> Response {
     if !request.method().is_safe() || request.uri().path().starts_with("/api/") {
         return StatusCode::NOT_FOUND.into_response();
     }
@@ -37,7 +37,7 @@ pub async fn spare_programs(request: Request, next: Next) -> Response {
 }
 
 /// The API answers alike for hidden and missing repositories, so this page does too.
-pub async fn redirect(visitor: Visitor, uri: Uri) -> Result<Response, Problem> {
+pub(crate) async fn redirect(visitor: Visitor, uri: Uri) -> Result<Response, Problem> {
     let path = percent_decode_str(uri.path()).decode_utf8_lossy();
     for (name, kind, rest) in readings(&path) {
         match visitor.get::<Repository>(&links::api(&name, "")).await {

@@ -27,7 +27,7 @@ const SUMMARY_LENGTH: usize = 100;
 const MAX_PERSON_BYTES: usize = 200;
 const MAX_SUMMARY_BYTES: usize = 400;
 
-pub struct Row {
+pub(super) struct Row {
     pub link: String,
     pub short: String,
     pub at: String,
@@ -39,7 +39,7 @@ pub struct Row {
 }
 
 impl Row {
-    pub fn new(name: &str, commit: Commit) -> Self {
+    pub(super) fn new(name: &str, commit: Commit) -> Self {
         let summary = if commit.summary.trim().is_empty() { "No message" } else { &commit.summary };
         let file = commit.file.as_ref();
         Self {
@@ -60,7 +60,7 @@ impl Row {
 }
 
 /// Escapes as much of a text as fits into about `most` bytes of HTML.
-pub fn shortened(text: &str, most: usize) -> Html {
+pub(crate) fn shortened(text: &str, most: usize) -> Html {
     let mut html = Html::default();
     for (at, character) in text.char_indices() {
         if html.0.len() >= most {
@@ -74,7 +74,7 @@ pub fn shortened(text: &str, most: usize) -> Html {
     html
 }
 
-pub fn person(text: &str) -> Html {
+pub(crate) fn person(text: &str) -> Html {
     shortened(text, MAX_PERSON_BYTES)
 }
 
@@ -90,7 +90,7 @@ struct HistoryPage {
     pages: Pages,
 }
 
-pub async fn history(
+pub(super) async fn history(
     visitor: &Visitor,
     at: &Location,
     cursor: Option<&str>,
@@ -116,7 +116,7 @@ pub async fn history(
 
 /// Redirects to the commit that last changed a file. The commit is read from git, since the index stores only its
 /// author and date.
-pub async fn last_change(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+pub(crate) async fn last_change(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
     let link = match newest_commit(visitor, at).await? {
         Some(commit) => links::commit(&at.repository, &commit.id),
         // The time limit ended the first page without a commit; the history page lets the visitor continue.
@@ -133,7 +133,7 @@ struct LastCommit {
 }
 
 /// Sends the line about the last commit of a file or folder. A page loads it later, as it may need a long walk.
-pub async fn last_commit(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+pub(crate) async fn last_commit(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
     let found = newest_commit(visitor, at).await?.map(|commit| {
         let age = text::age(&commit.committed_at, OffsetDateTime::now_utc());
         (Row::new(&at.repository, commit), age)
@@ -157,14 +157,14 @@ async fn newest_commit(visitor: &Visitor, at: &Location) -> Result<Option<Commit
 
 /// The blame column.
 #[derive(Default)]
-pub struct Origins {
+pub(crate) struct Origins {
     /// The last line and the annotation of each run of lines that one commit has changed.
     pub runs: Vec<(usize, Html)>,
     /// Why some lines have no commit.
     pub note: Option<&'static str>,
 }
 
-pub async fn origins(visitor: &Visitor, at: &Location) -> Result<Origins, Problem> {
+pub(crate) async fn origins(visitor: &Visitor, at: &Location) -> Result<Origins, Problem> {
     let FileBlame { lines, commits, unfinished } = visitor.get(&at.api("/blame")).await?;
     let (unknown, reason) = match unfinished {
         true => (

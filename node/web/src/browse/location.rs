@@ -3,7 +3,7 @@
 use crate::links;
 
 #[derive(Clone, Debug)]
-pub struct Location {
+pub(crate) struct Location {
     pub repository: String,
     pub path: Vec<u8>,
     /// Empty for the default branch.
@@ -11,7 +11,7 @@ pub struct Location {
 }
 
 impl Location {
-    pub fn new(repository: &str, path: &[u8], revision: &str) -> Self {
+    pub(crate) fn new(repository: &str, path: &[u8], revision: &str) -> Self {
         Self {
             repository: repository.to_owned(),
             path: path.to_vec(),
@@ -19,17 +19,17 @@ impl Location {
         }
     }
 
-    pub fn with_path(&self, path: &[u8]) -> Self {
+    pub(crate) fn with_path(&self, path: &[u8]) -> Self {
         Self::new(&self.repository, path, &self.revision)
     }
 
     /// Links to a page such as `blame`.
-    pub fn link(&self, kind: &str) -> String {
+    pub(crate) fn link(&self, kind: &str) -> String {
         links::path(kind, &self.repository, &self.path, &self.revision)
     }
 
     /// Returns the URL at which a route of the API, such as `/file`, reads this location.
-    pub fn api(&self, route: &str) -> String {
+    pub(crate) fn api(&self, route: &str) -> String {
         links::api(&self.repository, route) + &links::api_path(&self.path, &self.revision)
     }
 }

@@ -13,7 +13,7 @@ use crate::{links, text};
 /// Maximum number of results; a search for symbols has one for each definition.
 const MAX_RESULTS: u64 = 200;
 
-pub struct Matches {
+pub(super) struct Matches {
     pub marks: Vec<Mark>,
     /// The number of matches, or the reason why there are none.
     pub summary: String,
@@ -26,7 +26,7 @@ pub struct Matches {
 
 /// Searches the file within `filters`. `is_substitute` says that these select another revision than the file's. Returns
 /// `None` for an empty query.
-pub async fn find(
+pub(super) async fn find(
     visitor: &Visitor,
     (filters, is_substitute): (&str, bool),
     path: &[u8],

@@ -59,7 +59,7 @@ struct Lookup<'a> {
     read: &'a Name,
 }
 
-pub async fn get(
+pub(super) async fn get(
     visitor: &Visitor,
     repository: &str,
     path: &[u8],

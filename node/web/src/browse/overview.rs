@@ -41,7 +41,7 @@ const MESSAGE: &str =
     r"[\x22\x27](?:cannot|could not|failed to|unable to|invalid|unexpected)(?: [a-z]{1,12}\b){2,6}";
 
 #[derive(Clone, Default)]
-pub struct Overview {
+pub(crate) struct Overview {
     pub language: Option<String>,
     /// The day of the newest commit, or the month of the newest change if the history is not indexed.
     pub changed: Option<String>,
@@ -64,7 +64,7 @@ struct Key {
 }
 
 /// The overviews that this node has made.
-pub struct Overviews(Mutex<LruCache<Key, Overview, RandomState>>);
+pub(crate) struct Overviews(Mutex<LruCache<Key, Overview, RandomState>>);
 
 impl Default for Overviews {
     fn default() -> Self {
@@ -88,7 +88,7 @@ impl Overviews {
 
 /// Returns an overview of each repository, with examples for the first `examples`. The visitor must be allowed to find them
 /// all. Missing facts stay empty.
-pub async fn describe(
+pub(crate) async fn describe(
     visitor: &Visitor,
     repositories: &[&Repository],
     examples: usize,
@@ -122,7 +122,10 @@ pub async fn describe(
 }
 
 /// Returns the ids of the repositories with the newest commits that the visitor may find; none without an indexed history.
-pub async fn lately_changed(visitor: &Visitor, wanted: usize) -> Result<Vec<String>, Problem> {
+pub(crate) async fn lately_changed(
+    visitor: &Visitor,
+    wanted: usize,
+) -> Result<Vec<String>, Problem> {
     let all = new_query(Qualifier::Type.with("commit"));
     let request = request(visitor, Purpose::Probe, &all, SearchParameters::default())?;
     within_limits(visitor, request.within(SEARCH_TIME), move |search| {

@@ -18,7 +18,7 @@ const OPEN_LINES: usize = 8;
 const OPEN_IMPLEMENTATIONS: usize = 5;
 const MAX_HOVER_LINES: usize = 16;
 
-pub struct Definition {
+pub(crate) struct Definition {
     /// A description such as `method of Cart`.
     pub kind: String,
     /// The path and line, prefixed with the repository if it is not the current one.
@@ -27,7 +27,7 @@ pub struct Definition {
     pub signature: Html,
 }
 
-pub struct Line {
+pub(crate) struct Line {
     pub number: u32,
     /// The type of an implementation.
     pub owner: Option<String>,
@@ -35,7 +35,7 @@ pub struct Line {
 }
 
 /// The lines of one file.
-pub struct Uses {
+pub(crate) struct Uses {
     /// The path, prefixed with the repository if it is not the current one.
     pub path: String,
     pub is_test: bool,
@@ -55,7 +55,7 @@ impl Uses {
 }
 
 /// The implementations, or the uses that have the same confidence.
-pub struct Group {
+pub(super) struct Group {
     /// The position among the groups. The browser merges the groups of several pages by it.
     rank: u8,
     title: &'static str,
@@ -67,7 +67,7 @@ pub struct Group {
 }
 
 impl Group {
-    pub fn of_uses(
+    pub(crate) fn of_uses(
         confidence: Confidence,
         files: Vec<Uses>,
         is_complete: bool,
@@ -94,7 +94,7 @@ impl Group {
 /// The best definition, shown beside the name.
 #[derive(Template)]
 #[template(path = "name_card.html")]
-pub struct Card {
+pub(crate) struct Card {
     pub definitions: Vec<Definition>,
     /// Hover text from a SCIP index, shown instead of the signature.
     pub hover: Option<Html>,
@@ -102,7 +102,7 @@ pub struct Card {
 
 #[derive(Default, Template)]
 #[template(path = "name.html")]
-pub struct Panel {
+pub(crate) struct Panel {
     pub action: String,
     pub revision: String,
     pub name: String,
@@ -124,7 +124,7 @@ pub struct Panel {
 }
 
 /// The file page on which the lookup started.
-pub struct Origin<'a> {
+pub(crate) struct Origin<'a> {
     pub repository: &'a str,
     /// The revision as given in the page's URL.
     pub revision: &'a str,
@@ -145,7 +145,7 @@ impl Origin<'_> {
         (title, links::path("file", &place.repository, place.path.as_bytes(), revision))
     }
 
-    pub fn definition(&self, place: &Place) -> Definition {
+    pub(crate) fn definition(&self, place: &Place) -> Definition {
         let (title, page) = self.file(place);
         let lines = [&place.before[..], std::slice::from_ref(&place.text), &place.after].concat();
         let language = place.language.as_deref().unwrap_or_default();
@@ -177,7 +177,7 @@ impl Origin<'_> {
     }
 
     /// Groups the references by confidence.
-    pub fn references(&self, found: &Navigation, query: &str) -> Vec<Group> {
+    pub(crate) fn references(&self, found: &Navigation, query: &str) -> Vec<Group> {
         let name = found.name.as_deref().unwrap_or_default();
         let mut groups = Vec::new();
         for places in found.results.chunk_by(|one, next| one.confidence == next.confidence) {
@@ -192,7 +192,7 @@ impl Origin<'_> {
     }
 
     /// Lists the implementations by path, with tests last.
-    pub fn implementations(&self, found: &Navigation) -> Option<Group> {
+    pub(crate) fn implementations(&self, found: &Navigation) -> Option<Group> {
         let name = found.name.as_deref().unwrap_or_default();
         let mut files = self.files(&found.results, "", |place| implementation(place, name));
         files.sort_by_cached_key(|file| (file.is_test, file.path.clone()));
@@ -224,7 +224,7 @@ fn implementation(place: &Place, name: &str) -> Line {
     Line { owner: Some(own), ..line_of(place, &rest, name) }
 }
 
-pub fn kind(kind: &str, container: Option<&str>) -> String {
+pub(super) fn kind(kind: &str, container: Option<&str>) -> String {
     match container {
         Some(container) => format!("{kind} of {container}"),
         None => kind.to_owned(),
@@ -232,7 +232,7 @@ pub fn kind(kind: &str, container: Option<&str>) -> String {
 }
 
 /// Renders the Markdown of an indexer as plain text, without the fences around its code.
-pub fn hover(markdown: &str) -> Html {
+pub(crate) fn hover(markdown: &str) -> Html {
     let mut lines: Vec<&str> = markdown.lines().filter(|line| !line.starts_with("```")).collect();
     if lines.len() > MAX_HOVER_LINES {
         lines.truncate(MAX_HOVER_LINES);

@@ -36,7 +36,7 @@ struct FilePage<'a> {
 }
 
 /// Reads the file that `NUMBER/PATH` names. A binary or oversized file gives `None`.
-pub async fn read(
+pub(crate) async fn read(
     visitor: &Visitor,
     name: &str,
     target: &[u8],
@@ -69,7 +69,7 @@ fn split(target: &[u8]) -> Option<(u64, &[u8])> {
     Some((std::str::from_utf8(parts.next()?).ok()?.parse().ok()?, parts.next()?))
 }
 
-pub async fn get(
+pub(crate) async fn get(
     visitor: &Visitor,
     name: &str,
     target: &[u8],

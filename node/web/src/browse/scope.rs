@@ -15,7 +15,7 @@ use crate::visitor::Visitor;
 const SHORTEST_COMMIT: usize = 7;
 
 /// The indexed revision that is searched for a page.
-pub struct Scope {
+pub(super) struct Scope {
     pub repository: String,
     /// The name of the branch or tag.
     pub revision: String,
@@ -25,7 +25,7 @@ pub struct Scope {
 
 impl Scope {
     /// `revision` is a name, a commit, or empty for the default branch.
-    pub fn new(repository: &Repository, revision: &str) -> Self {
+    pub(super) fn new(repository: &Repository, revision: &str) -> Self {
         let mut indexed = repository.revisions.iter();
         let is_commit = revision.len() >= SHORTEST_COMMIT;
         let named = indexed.clone().find(|one| one.name == revision);
@@ -40,14 +40,14 @@ impl Scope {
     }
 
     /// Returns the query for all files of the revision.
-    pub fn query(&self) -> Query {
+    pub(super) fn query(&self) -> Query {
         new_query(Qualifier::Repository.with(&self.repository))
             .with_filter(&Qualifier::Revision.with(&self.revision))
     }
 }
 
 /// Prints the filters with which a search stays in the repository and the revision of a page.
-pub fn filters(repository: &Repository, revision: &str) -> String {
+pub(super) fn filters(repository: &Repository, revision: &str) -> String {
     let scope = Scope::new(repository, revision);
     let name = if scope.is_substitute { revision } else { &scope.revision };
     let is_default = name == "HEAD" || name == Scope::new(repository, "").revision;
@@ -56,7 +56,7 @@ pub fn filters(repository: &Repository, revision: &str) -> String {
 }
 
 /// Prints the filter for the files below a folder; empty for the root.
-pub fn folder(path: &[u8]) -> String {
+pub(super) fn folder(path: &[u8]) -> String {
     match std::str::from_utf8(path).map(|path| path.trim_matches('/')) {
         Ok("") => String::new(),
         Ok(path) => folders::filter(&format!("{path}/")),
@@ -64,18 +64,18 @@ pub fn folder(path: &[u8]) -> String {
     }
 }
 
-pub fn file(path: &[u8]) -> String {
+pub(super) fn file(path: &[u8]) -> String {
     Qualifier::Path.matching(&format!("^{}$", literal(path)))
 }
 
 /// Returns a qualifier that selects the files in the same folder as a path.
-pub fn neighbours(path: &[u8]) -> String {
+pub(crate) fn neighbours(path: &[u8]) -> String {
     let end = path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1);
     Qualifier::Path.matching(&format!("^{}[^/]*$", literal(&path[..end])))
 }
 
 /// Escapes bytes for a regular expression, leaving no character that has a meaning in a query.
-pub fn literal(bytes: &[u8]) -> String {
+pub(super) fn literal(bytes: &[u8]) -> String {
     let mut pattern = String::new();
     // Writing to a String cannot fail.
     for chunk in bytes.utf8_chunks() {
@@ -94,7 +94,7 @@ pub fn literal(bytes: &[u8]) -> String {
 
 /// Returns the first `files` results, with `context` lines around matches. If `context` is `None`, results have no
 /// content.
-pub async fn search(
+pub(super) async fn search(
     visitor: &Visitor,
     query: Query,
     files: u64,
@@ -103,7 +103,7 @@ pub async fn search(
     search_from(visitor, query, files, context, None).await
 }
 
-pub async fn search_from(
+pub(crate) async fn search_from(
     visitor: &Visitor,
     query: Query,
     files: u64,
@@ -125,7 +125,7 @@ pub async fn search_from(
 }
 
 /// Returns the reason why an answer may lack results.
-pub fn gap(answer: &SearchAnswer) -> Option<String> {
+pub(crate) fn gap(answer: &SearchAnswer) -> Option<String> {
     answer
         .skipped
         .first()

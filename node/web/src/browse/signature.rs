@@ -6,7 +6,7 @@ use crate::code::{Code, Mark};
 use crate::frame::Html;
 
 /// Number of lines above and below a definition that are searched for its comment and parameters.
-pub const CONTEXT: u64 = 8;
+pub(crate) const CONTEXT: u64 = 8;
 const MAX_LINE: usize = 160;
 /// Maximum number of bytes shown before the name in a use.
 const MAX_BEFORE: usize = 24;
@@ -16,7 +16,7 @@ const DOCSTRING_LANGUAGES: &[&str] = &["Python", "Cython", "Starlark", "Mojo"];
 
 /// Renders the definition in line `at` (0-based) of a text: its comment, and its lines up to the end
 /// of the parameters, with a docstring that follows them.
-pub fn of(text: &str, at: usize, language: &str) -> Html {
+pub(super) fn of(text: &str, at: usize, language: &str) -> Html {
     let lines: Vec<&str> = text.lines().collect();
     let (above, below) = lines.split_at(at.min(lines.len()));
     let indent = below.first().map_or("", |line| &line[..line.len() - line.trim_start().len()]);
@@ -74,7 +74,7 @@ fn docstring<'a>(body: &'a [&'a str]) -> (&'a [&'a str], bool) {
 }
 
 /// Renders the part of a line around the first use of a name, with its uses marked.
-pub fn line(line: &str, name: &str, language: &str) -> Html {
+pub(super) fn line(line: &str, name: &str, language: &str) -> Html {
     let line = line.trim();
     let is_word = |character: char| character.is_alphanumeric() || character == '_';
     let uses = line.match_indices(name).map(|(at, _)| at..at + name.len());

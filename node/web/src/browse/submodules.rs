@@ -19,7 +19,12 @@ const MAX_LINKED: usize = 50;
 const SHOWN_DIGITS: usize = 12;
 
 /// Sets the link of each submodule whose commit the visitor can read on this server.
-pub async fn link(visitor: &Visitor, name: &str, revision: &str, entries: &mut [FolderEntry]) {
+pub(super) async fn link(
+    visitor: &Visitor,
+    name: &str,
+    revision: &str,
+    entries: &mut [FolderEntry],
+) {
     if !entries.iter().any(|entry| entry.kind == "submodule") {
         return;
     }
@@ -52,7 +57,7 @@ struct UnindexedPage {
 }
 
 /// Leads from a path at or below a submodule to the same `page` at the pinned commit. Other paths keep their `failure`.
-pub async fn redirect(
+pub(crate) async fn redirect(
     visitor: &Visitor,
     page: &str,
     at: Located,

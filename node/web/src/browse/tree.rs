@@ -54,7 +54,7 @@ impl Level {
 
 /// Renders the tree with all folders down to `at` open. On failure, renders the error message instead, since the page
 /// is useful without the tree.
-pub async fn beside(visitor: &Visitor, at: &Location, is_folder: bool) -> Html {
+pub(super) async fn beside(visitor: &Visitor, at: &Location, is_folder: bool) -> Html {
     opened(visitor, at, is_folder).await.unwrap_or_else(|problem| {
         let reason = crate::code::message(problem.detail());
         Html(format!("<p class=\"dim\">The files cannot be listed: {reason}</p>"))
@@ -107,14 +107,14 @@ fn only_folder(entries: &[FolderEntry]) -> Option<&FolderEntry> {
 }
 
 /// The first folder at or below a path that contains more than a single folder.
-pub struct ChainEnd {
+pub(crate) struct ChainEnd {
     /// The rest of its path, such as `/com/example`; empty for the path itself.
     pub joined: String,
     pub link: String,
     entries: Vec<FolderEntry>,
 }
 
-pub async fn chain_end(visitor: &Visitor, at: &Location) -> Result<ChainEnd, Problem> {
+pub(crate) async fn chain_end(visitor: &Visitor, at: &Location) -> Result<ChainEnd, Problem> {
     let mut end = ChainEnd {
         joined: String::new(),
         link: at.link("tree"),
@@ -130,7 +130,7 @@ pub async fn chain_end(visitor: &Visitor, at: &Location) -> Result<ChainEnd, Pro
 }
 
 /// Sends the entries of a folder that is opened in the tree.
-pub async fn level(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+pub(super) async fn level(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
     let ChainEnd { joined, link, entries } = chain_end(visitor, at).await?;
     let joined = crate::code::plain(&joined).into_owned();
     Ok(html(render_part(&Level { joined, ..Level::new(entries, link, None, MAX_LOADED) })?))

@@ -6,7 +6,7 @@ use url::Url;
 
 use crate::visitor::Visitor;
 
-pub struct Upstream {
+pub(crate) struct Upstream {
     pub host: String,
     pub link: String,
     /// Endings of the link for one line and for a range of lines, with `{1}` and `{2}` as placeholders for the numbers.
@@ -15,7 +15,7 @@ pub struct Upstream {
 }
 
 /// The pages of a repository on its forge.
-pub struct Site {
+pub(crate) struct Site {
     pub host: String,
     kind: Kind,
     /// The URL of the forge, with a trailing slash.
@@ -26,7 +26,7 @@ pub struct Site {
 
 impl Site {
     /// Returns `None` unless the host is a well-known or connected forge.
-    pub async fn of(visitor: &Visitor, repository: &Repository) -> Option<Self> {
+    pub(crate) async fn of(visitor: &Visitor, repository: &Repository) -> Option<Self> {
         let mut url = web_url(&repository.url)?;
         let (kind, base) = match Kind::of_host(url.host_str()?) {
             Some(kind) => (kind, "/".to_owned()),
@@ -36,7 +36,7 @@ impl Site {
     }
 
     /// `base` is the path below which the forge is installed.
-    pub fn new(kind: Kind, base: &str, repository: &Url) -> Option<Self> {
+    pub(crate) fn new(kind: Kind, base: &str, repository: &Url) -> Option<Self> {
         let (server, name) = (repository.join(base).ok()?, repository.path().strip_prefix(base));
         let home = match kind {
             Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::Azure => {
@@ -55,7 +55,7 @@ impl Site {
         Some(Self { host: repository.host_str()?.to_owned(), kind, server, home })
     }
 
-    pub fn file(&self, commit: &str, path: &[u8]) -> Option<Upstream> {
+    pub(crate) fn file(&self, commit: &str, path: &[u8]) -> Option<Upstream> {
         let parts: Vec<String> =
             path.split(|byte| *byte == b'/').map(crate::links::value).collect();
         let (home, path) = (&self.home, parts.join("/"));
@@ -78,7 +78,7 @@ impl Site {
     }
 
     /// Returns the titles and URLs of a commit's pull request and of the commit itself.
-    pub fn commit(&self, id: &str, message: &str) -> Vec<(String, String)> {
+    pub(crate) fn commit(&self, id: &str, message: &str) -> Vec<(String, String)> {
         let page = match self.kind {
             Kind::Github | Kind::Gitea | Kind::Azure => "commit",
             Kind::Gitlab => "-/commit",
@@ -130,7 +130,7 @@ impl Site {
     }
 
     /// Returns the URL of `#number` in a message. GitHub and Gitea redirect it if the number is a pull request's.
-    pub fn issue(&self, number: u32) -> Option<String> {
+    pub(crate) fn issue(&self, number: u32) -> Option<String> {
         match self.kind {
             Kind::Github | Kind::Gitea => Some(format!("{}/issues/{number}", self.home)),
             Kind::Gitlab => Some(format!("{}/-/issues/{number}", self.home)),

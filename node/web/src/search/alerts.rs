@@ -26,7 +26,7 @@ const MENU: &str = "/saved";
 const LISTED: u32 = 20;
 
 #[derive(Deserialize)]
-pub struct ListParameters {
+pub(crate) struct ListParameters {
     #[serde(default)]
     all: bool,
 }
@@ -39,7 +39,7 @@ struct AlertsPage {
     may_see_all: bool,
 }
 
-pub async fn list(
+pub(crate) async fn list(
     visitor: Visitor,
     Parameters(ListParameters { all }): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
@@ -50,7 +50,7 @@ pub async fn list(
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct NewParameters {
+pub(crate) struct NewParameters {
     q: String,
     name: String,
 }
@@ -105,11 +105,11 @@ async fn edit_form(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response
     form(visitor, (given, Some(alert)), draft)
 }
 
-pub async fn edit(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn edit(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     edit_form(&visitor, &id, Draft::default()).await
 }
 
-pub async fn new(
+pub(crate) async fn new(
     visitor: Visitor,
     Parameters(given): Parameters<NewParameters>,
 ) -> Result<Response, Problem> {
@@ -118,7 +118,7 @@ pub async fn new(
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct AlertForm {
+pub(crate) struct AlertForm {
     name: String,
     query: String,
     email: Option<String>,
@@ -147,7 +147,10 @@ impl AlertForm {
     }
 }
 
-pub async fn create(visitor: Visitor, Form(sent): Form<AlertForm>) -> Result<Response, Problem> {
+pub(crate) async fn create(
+    visitor: Visitor,
+    Form(sent): Form<AlertForm>,
+) -> Result<Response, Problem> {
     let request = sent.request();
     match visitor.post("/api/v1/alerts", &request).await {
         Ok(created) => saved(&visitor, created).await,
@@ -155,7 +158,7 @@ pub async fn create(visitor: Visitor, Form(sent): Form<AlertForm>) -> Result<Res
     }
 }
 
-pub async fn save(
+pub(crate) async fn save(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(sent): Form<AlertForm>,
@@ -264,21 +267,21 @@ async fn shown(
     frame.send(&AlertPage { alert, is_own, is_locked, secrets, events, deliveries, stale })
 }
 
-pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     let alert = visitor.get(&format!("/api/v1/alerts/{}", links::value(&id))).await?;
     shown(&visitor, alert, Vec::new()).await
 }
 
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
-pub enum Change {
+pub(crate) enum Change {
     Test,
     Pause,
     Resume,
     Remove,
 }
 
-pub async fn change(
+pub(crate) async fn change(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(change): Form<Change>,

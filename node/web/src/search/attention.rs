@@ -12,13 +12,13 @@ use crate::visitor::Visitor;
 /// Maximum number of pending requests that are counted.
 const MAX_REQUESTS: usize = 100;
 
-pub struct Task {
+pub(super) struct Task {
     pub text: String,
     pub link: String,
 }
 
 /// Leaves out the tasks that cannot be read, because the start page must work without the database.
-pub async fn tasks(visitor: &Visitor) -> Vec<Task> {
+pub(super) async fn tasks(visitor: &Visitor) -> Vec<Task> {
     let mut tasks = Vec::new();
     for found in [requests(visitor).await, without_waiting(connections(visitor)).await] {
         match found {

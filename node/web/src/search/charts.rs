@@ -43,7 +43,7 @@ const MAX_DATES: usize = 7;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct ChartParameters {
+pub(crate) struct ChartParameters {
     q: String,
     by: String,
     since: String,
@@ -302,7 +302,7 @@ fn captures(query: &str) -> Vec<(String, String)> {
     names.map(named).collect()
 }
 
-pub async fn page(
+pub(crate) async fn page(
     visitor: Visitor,
     Parameters(mut given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {
@@ -371,7 +371,7 @@ fn with_progress(
     streamed(frame, &Later, stream::iter(first).chain(rest))
 }
 
-pub async fn csv(
+pub(crate) async fn csv(
     visitor: Visitor,
     Parameters(given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {

@@ -17,7 +17,7 @@ use crate::visitor::Visitor;
 const DEADLINE: Duration = Duration::from_secs(2);
 
 /// Renders the facets, and returns their counts. On failure they are omitted, since the page works without them.
-pub async fn facets(
+pub(super) async fn facets(
     visitor: &Visitor,
     query: &Query,
     method: CountMethod,
@@ -43,7 +43,7 @@ pub async fn facets(
     })
 }
 
-pub async fn counted(
+pub(crate) async fn counted(
     visitor: &Visitor,
     query: &Query,
     method: CountMethod,

@@ -22,7 +22,7 @@ use crate::visitor::Visitor;
 const MAX_LINES: usize = 300;
 
 #[derive(Debug, Deserialize)]
-pub struct ExcerptParameters {
+pub(crate) struct ExcerptParameters {
     #[serde(default)]
     rev: String,
     /// Ranges of lines, such as `1-5,20-30`.
@@ -30,7 +30,7 @@ pub struct ExcerptParameters {
 }
 
 /// Serves `/excerpt` followed by the path of a file's page. Lines after the end are left out.
-pub async fn lines(
+pub(crate) async fn lines(
     visitor: Visitor,
     uri: Uri,
     Parameters(wanted): Parameters<ExcerptParameters>,

@@ -40,13 +40,13 @@ const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Deserialize)]
-pub struct ExportParameters {
+pub(crate) struct ExportParameters {
     q: String,
     #[serde(default)]
     order: Order,
 }
 
-pub async fn csv(
+pub(crate) async fn csv(
     visitor: Visitor,
     uri: Uri,
     mut headers: HeaderMap,
@@ -215,20 +215,20 @@ fn matching_lines(chunk: &Chunk) -> impl Iterator<Item = (u32, &str)> {
 }
 
 #[derive(Default)]
-pub struct Csv {
+pub(crate) struct Csv {
     text: String,
     columns: usize,
 }
 
 impl Csv {
-    pub fn new(columns: &[&str]) -> Self {
+    pub(crate) fn new(columns: &[&str]) -> Self {
         let mut csv = Self { text: String::from(BYTE_ORDER_MARK), columns: columns.len() };
         csv.row(columns);
         csv
     }
 
     /// Columns without a cell stay empty.
-    pub fn row(&mut self, cells: &[&str]) {
+    pub(crate) fn row(&mut self, cells: &[&str]) {
         for at in 0..self.columns {
             if at > 0 {
                 self.text.push(',');
@@ -239,7 +239,7 @@ impl Csv {
     }
 
     /// The last row of an incomplete file gives the `reasons`.
-    pub fn download(mut self, name: &str, reasons: &[String]) -> Response {
+    pub(crate) fn download(mut self, name: &str, reasons: &[String]) -> Response {
         if !reasons.is_empty() {
             self.row(&[format!("Not complete: {}", reasons.join(". ")).as_str()]);
         }

@@ -34,7 +34,7 @@ const DEADLINE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Template)]
 #[template(path = "kinds.html")]
-pub struct Row {
+pub(super) struct Row {
     query: Query,
     tabs: Vec<Tab>,
 }
@@ -49,14 +49,14 @@ struct Tab {
 }
 
 /// The counts of the facets beside results of code.
-pub struct CountedCode {
+pub(crate) struct CountedCode {
     query: Query,
     counts: FacetCounts,
 }
 
 impl CountedCode {
     /// Returns `None` for an estimate, which is no lower bound, and for a count that has ended early.
-    pub fn new(query: Query, counts: FacetCounts) -> Option<Self> {
+    pub(crate) fn new(query: Query, counts: FacetCounts) -> Option<Self> {
         let is_whole =
             Completeness::decode(counts.complete, &counts.skipped) <= Completeness::Indexed;
         let applies = is_whole && !counts.estimated && Kind::of(&query) == Some(Kind::Code);
@@ -72,7 +72,7 @@ impl CountedCode {
 
 impl Row {
     /// Returns `None` for queries that only one kind can answer, such as a question or a pasted trace.
-    pub fn new(query: &Query) -> Option<Self> {
+    pub(super) fn new(query: &Query) -> Option<Self> {
         if query.text().contains('\n') || query.is_question() || query.tree().is_err() {
             return None;
         }
@@ -87,7 +87,7 @@ impl Row {
     }
 
     /// Renders the row with its counts. On failure it is omitted, and the page keeps the row without counts.
-    pub async fn counted(mut self, visitor: &Visitor, code: Option<CountedCode>) -> String {
+    pub(crate) async fn counted(mut self, visitor: &Visitor, code: Option<CountedCode>) -> String {
         let tickets = About::Tickets(TicketKind::Issue);
         if visitor.state.access.visible(&visitor.caller, tickets).is_empty() {
             self.tabs.retain(Tab::is_shown);

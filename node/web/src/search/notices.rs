@@ -26,10 +26,10 @@ const OF_FILES: [Qualifier; 6] = [
 ];
 
 /// Number of repositories that a note names.
-pub const NAMED: usize = 3;
+pub(crate) const NAMED: usize = 3;
 
 /// An error in the query, with a suggested rewrite.
-pub struct Advice {
+pub(crate) struct Advice {
     pub message: Html,
     /// The parts of the query before, in and after the range that the advice refers to.
     pub query: Option<[String; 3]>,
@@ -37,7 +37,7 @@ pub struct Advice {
 }
 
 impl Advice {
-    pub fn new(query: &Query, alert: SearchNotice) -> Self {
+    pub(crate) fn new(query: &Query, alert: SearchNotice) -> Self {
         let marked = |Span { start, end }| parts(query.text(), start, end).map(str::to_owned);
         let rewrite =
             alert.rewrite.map(|rewrite| (links::in_order(links::search(&rewrite), query), rewrite));
@@ -46,7 +46,7 @@ impl Advice {
 }
 
 /// A note as a page shows it.
-pub struct Shown {
+pub(crate) struct Shown {
     pub sentence: Html,
     /// Whether it says that results may be missing.
     pub warns: bool,
@@ -58,7 +58,7 @@ pub struct Shown {
 
 impl Shown {
     /// `query` is the query of the answer, if that is a search.
-    pub fn new(note: Note, query: Option<&Query>) -> Self {
+    pub(crate) fn new(note: Note, query: Option<&Query>) -> Self {
         let is_of_default_branches =
             query.is_some_and(|query| !query.names_revision() && !query.searches_pull_requests());
         // The sentence leads to the line that this rewrite would find.
@@ -80,7 +80,7 @@ impl Shown {
 /// The notes above results or counts.
 #[derive(Default, Template)]
 #[template(path = "notes.html")]
-pub struct Notes {
+pub(crate) struct Notes {
     /// Precedes the first warning.
     label: &'static str,
     first: Vec<Shown>,
@@ -99,13 +99,13 @@ impl Notes {
         Self { label, first, folded }
     }
 
-    pub fn of_counts(alerts: &[SearchNotice], gaps: &[Skipped]) -> Self {
+    pub(crate) fn of_counts(alerts: &[SearchNotice], gaps: &[Skipped]) -> Self {
         Self::new("Not everything was counted", Note::all(alerts, gaps, NAMED), None)
     }
 }
 
 #[derive(Default)]
-pub struct Notices {
+pub(crate) struct Notices {
     pub notes: Notes,
     /// Queries with other spellings of a name, each after its link.
     pub spellings: Vec<(String, String)>,
@@ -119,7 +119,7 @@ pub struct Notices {
 
 impl Notices {
     /// Files and repositories that stay unindexed concern an answer only if it is empty, or if the query may aim at them.
-    pub fn new(
+    pub(crate) fn new(
         query: &Query,
         mut alerts: Vec<SearchNotice>,
         gaps: Vec<Skipped>,

@@ -13,7 +13,7 @@ use crate::frame::render_part;
 use crate::sign_in::public_url;
 
 /// The head of each page links to this path.
-pub const PATH: &str = "/opensearch.xml";
+pub(crate) const PATH: &str = "/opensearch.xml";
 
 #[derive(Template)]
 #[template(path = "open_search.xml")]
@@ -22,7 +22,7 @@ struct Description<'a> {
 }
 
 /// The format requires absolute URLs.
-pub async fn description(
+pub(crate) async fn description(
     State(state): State<Arc<ServerState>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {

@@ -60,7 +60,7 @@ const QUESTION_WORDS: usize = 4;
 const HALF_TYPED: [AlertCode; 2] = [AlertCode::LiteralQuery, AlertCode::LooksLikeQualifier];
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Search {
+pub(crate) struct Search {
     #[serde(default)]
     q: String,
     cursor: Option<String>,
@@ -157,11 +157,11 @@ struct Help {
     manual: &'static [crate::manual::Page],
 }
 
-pub async fn help(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn help(visitor: Visitor) -> Result<Response, Problem> {
     visitor.frame("Help").at("/help").send(&Help { manual: visitor.manual })
 }
 
-pub async fn search(
+pub(crate) async fn search(
     visitor: Visitor,
     Parameters(search): Parameters<Search>,
 ) -> Result<Response, Problem> {

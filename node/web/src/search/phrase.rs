@@ -15,7 +15,7 @@ const MAX_COUNTED: usize = 100;
 const TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// The words of a query, found as one phrase.
-pub struct Phrase {
+pub(super) struct Phrase {
     /// The query for the phrase.
     pub together: Query,
     /// The query for the words at any distance.
@@ -27,14 +27,14 @@ pub struct Phrase {
 /// Returns the phrase that the first page of a query shows. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
-pub fn find(search: Search<'_>) -> Option<Phrase> {
+pub(super) fn find(search: Search<'_>) -> Option<Phrase> {
     let (together, apart) = search.request.is_first_page().then(|| shown(search))??;
     let files = count(search, apart.clone(), MAX_COUNTED)?;
     Some(Phrase { together, apart, files })
 }
 
 /// Like [`find`], but returns only the queries for the words together and apart.
-pub fn shown(search: Search<'_>) -> Option<(Query, Query)> {
+pub(super) fn shown(search: Search<'_>) -> Option<(Query, Query)> {
     let has_results = |query| ready(count(search, query, 1).map(|files| files.value > 0).ok_or(()));
     shown_phrase(&search.request.query(), has_results).now_or_never()?.ok()?
 }

@@ -55,7 +55,7 @@ impl Kind {
     }
 }
 
-pub struct Entry {
+pub(crate) struct Entry {
     pub summary: SavedSummary,
     /// The saved query, or the term that selects the set.
     pub query: String,
@@ -64,7 +64,7 @@ pub struct Entry {
     is_default: bool,
 }
 
-pub async fn saved_searches(visitor: &Visitor) -> Result<Vec<Entry>, Problem> {
+pub(crate) async fn saved_searches(visitor: &Visitor) -> Result<Vec<Entry>, Problem> {
     let list: SavedSearches = visitor.get(SEARCHES.api).await?;
     let entry = |SavedSearch { summary, query }: SavedSearch| Entry {
         summary,
@@ -76,7 +76,9 @@ pub async fn saved_searches(visitor: &Visitor) -> Result<Vec<Entry>, Problem> {
 }
 
 /// Returns the visitor's sets, and the full name of the default set.
-pub async fn repository_sets(visitor: &Visitor) -> Result<(Vec<Entry>, Option<String>), Problem> {
+pub(crate) async fn repository_sets(
+    visitor: &Visitor,
+) -> Result<(Vec<Entry>, Option<String>), Problem> {
     let RepositorySets { sets, default_set } = visitor.get(SETS.api).await?;
     let entry = |RepositorySet { summary, .. }: RepositorySet| {
         let query = Qualifier::Set.with(&summary.reference);
@@ -105,17 +107,17 @@ fn list(
     visitor.frame(kind.title).at(SEARCHES.page).send(&shown)
 }
 
-pub async fn list_searches(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn list_searches(visitor: Visitor) -> Result<Response, Problem> {
     list(&visitor, SEARCHES, (saved_searches(&visitor).await?, None))
 }
 
-pub async fn list_sets(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn list_sets(visitor: Visitor) -> Result<Response, Problem> {
     list(&visitor, SETS, repository_sets(&visitor).await?)
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Fields {
+pub(crate) struct Fields {
     name: String,
     /// Whether the form changes an existing item.
     replace: bool,
@@ -170,28 +172,28 @@ fn form(visitor: &Visitor, kind: Kind, fields: Fields, draft: Draft) -> Result<R
 }
 
 #[derive(Deserialize)]
-pub struct NewSearch {
+pub(crate) struct NewSearch {
     #[serde(default)]
     q: String,
 }
 
-pub async fn new_search(
+pub(crate) async fn new_search(
     visitor: Visitor,
     Parameters(NewSearch { q }): Parameters<NewSearch>,
 ) -> Result<Response, Problem> {
     form(&visitor, SEARCHES, Fields { query: q, ..Fields::default() }, Draft::default())
 }
 
-pub async fn new_set(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn new_set(visitor: Visitor) -> Result<Response, Problem> {
     form(&visitor, SETS, Fields::default(), Draft::default())
 }
 
 #[derive(Deserialize)]
-pub struct Named {
+pub(crate) struct Named {
     name: String,
 }
 
-pub async fn edit_search(
+pub(crate) async fn edit_search(
     visitor: Visitor,
     Parameters(Named { name }): Parameters<Named>,
 ) -> Result<Response, Problem> {
@@ -199,7 +201,7 @@ pub async fn edit_search(
     form(&visitor, SEARCHES, Fields { name, ..Fields::of(summary, query) }, Draft::default())
 }
 
-pub async fn edit_set(
+pub(crate) async fn edit_set(
     visitor: Visitor,
     Parameters(Named { name }): Parameters<Named>,
 ) -> Result<Response, Problem> {
@@ -229,7 +231,7 @@ async fn save(
     form(visitor, kind, fields, Draft::refused(problem, &names.map(|name| (name, "")))?)
 }
 
-pub async fn save_search(
+pub(crate) async fn save_search(
     visitor: Visitor,
     Form(fields): Form<Fields>,
 ) -> Result<Response, Problem> {
@@ -238,7 +240,10 @@ pub async fn save_search(
     save(&visitor, SEARCHES, fields, &body).await
 }
 
-pub async fn save_set(visitor: Visitor, Form(fields): Form<Fields>) -> Result<Response, Problem> {
+pub(crate) async fn save_set(
+    visitor: Visitor,
+    Form(fields): Form<Fields>,
+) -> Result<Response, Problem> {
     let definition = SetDefinition {
         repositories: fields.repositories.split_whitespace().map(str::to_owned).collect(),
         topics: entries_of(&fields.topics, &[',']),
@@ -249,15 +254,24 @@ pub async fn save_set(visitor: Visitor, Form(fields): Form<Fields>) -> Result<Re
     save(&visitor, SETS, fields, &body).await
 }
 
-pub async fn delete_search(visitor: Visitor, Form(form): Form<Named>) -> Result<Response, Problem> {
+pub(crate) async fn delete_search(
+    visitor: Visitor,
+    Form(form): Form<Named>,
+) -> Result<Response, Problem> {
     visitor.act(Method::DELETE, &SEARCHES.item(&form.name)).await.map(|()| SEARCHES.back())
 }
 
-pub async fn delete_set(visitor: Visitor, Form(form): Form<Named>) -> Result<Response, Problem> {
+pub(crate) async fn delete_set(
+    visitor: Visitor,
+    Form(form): Form<Named>,
+) -> Result<Response, Problem> {
     visitor.act(Method::DELETE, &SETS.item(&form.name)).await.map(|()| SETS.back())
 }
 
-pub async fn make_default(visitor: Visitor, Form(form): Form<Named>) -> Result<Response, Problem> {
+pub(crate) async fn make_default(
+    visitor: Visitor,
+    Form(form): Form<Named>,
+) -> Result<Response, Problem> {
     let _: DefaultSet = visitor.put("/api/v1/default-set", &DefaultSet { name: form.name }).await?;
     Ok(SETS.back())
 }

@@ -10,25 +10,25 @@ use serde_json::{Value, json};
 const LINE_BREAK: &str = "↵\u{a0}";
 
 /// Returns a query as the box shows it.
-pub fn shown(query: &str) -> String {
+pub(crate) fn shown(query: &str) -> String {
     query.replace('\r', "").replace('\n', LINE_BREAK)
 }
 
 /// Returns the query that the text of the box stands for.
-pub fn read(text: &str) -> String {
+pub(crate) fn read(text: &str) -> String {
     text.replace(LINE_BREAK, "\n")
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Toggle {
+pub(crate) enum Toggle {
     Case,
     Word,
     Regex,
 }
 
 impl Toggle {
-    pub const ALL: [Self; 3] = [Self::Case, Self::Word, Self::Regex];
+    pub(crate) const ALL: [Self; 3] = [Self::Case, Self::Word, Self::Regex];
 
     fn term(self) -> (Qualifier, &'static str) {
         match self {
@@ -43,11 +43,11 @@ impl Toggle {
         query.without(qualifier, value)
     }
 
-    pub fn is_on(self, query: &str) -> bool {
+    pub(crate) fn is_on(self, query: &str) -> bool {
         self.off(&new_query(query)).is_some()
     }
 
-    pub fn toggled(self, query: &Query) -> Query {
+    pub(crate) fn toggled(self, query: &Query) -> Query {
         let (qualifier, value) = self.term();
         self.off(query).unwrap_or_else(|| match self {
             Self::Case if !query.has(qualifier) => query.with_filter(&qualifier.with(value)),
@@ -58,7 +58,7 @@ impl Toggle {
 }
 
 /// Returns the regular expressions with which `box.js` colours and completes the text, and sets its buttons.
-pub fn patterns() -> Value {
+pub(crate) fn patterns() -> Value {
     let patterns = TypingPatterns::default();
     let setting = |toggle: Toggle| {
         let (qualifier, value) = toggle.term();
@@ -77,7 +77,7 @@ pub fn patterns() -> Value {
 }
 
 /// Returns whether the box has nothing but its options.
-pub fn is_blank(query: &Query) -> bool {
+pub(crate) fn is_blank(query: &Query) -> bool {
     let without = |query: Query, toggle: Toggle| toggle.off(&query).unwrap_or(query);
     Toggle::ALL.into_iter().fold(query.clone(), without).text().trim().is_empty()
 }

@@ -11,7 +11,7 @@ use aeterna_query::Query;
 use crate::visitor::Visitor;
 
 /// Returns the visitor's request for a query. `parameters` supplies all else.
-pub fn request(
+pub(crate) fn request(
     visitor: &Visitor,
     purpose: Purpose,
     query: &Query,
@@ -21,7 +21,7 @@ pub fn request(
 }
 
 /// Runs several searches on a blocking thread. They count as one search against the caller's limits.
-pub async fn within_limits<T: Send + 'static>(
+pub(crate) async fn within_limits<T: Send + 'static>(
     visitor: &Visitor,
     request: Request,
     work: impl FnOnce(Search<'_>) -> Result<T, Problem> + Send + 'static,

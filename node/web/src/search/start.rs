@@ -26,7 +26,7 @@ const EXAMPLES: usize = 2;
 
 /// The first repositories that the visitor may find.
 #[derive(Default)]
-pub struct Searched {
+pub(crate) struct Searched {
     pub repositories: Vec<Repository>,
     pub has_more: bool,
     pub may_add: bool,
@@ -37,7 +37,7 @@ pub struct Searched {
 }
 
 impl Searched {
-    pub async fn load(visitor: &Visitor) -> Result<Self, Problem> {
+    pub(crate) async fn load(visitor: &Visitor) -> Result<Self, Problem> {
         let filter = ListFilter {
             tenant: visitor.caller.tenant.clone(),
             name: None,
@@ -187,12 +187,12 @@ impl Home {
     }
 }
 
-pub async fn page(visitor: Visitor) -> Result<Response, Problem> {
+pub(crate) async fn page(visitor: Visitor) -> Result<Response, Problem> {
     with_options(visitor, "").await
 }
 
 /// Sends the page with options in its box. The box does not wait for the rest.
-pub async fn with_options(visitor: Visitor, options: &str) -> Result<Response, Problem> {
+pub(crate) async fn with_options(visitor: Visitor, options: &str) -> Result<Response, Problem> {
     let query = if options.is_empty() { String::new() } else { format!("{options} ") };
     let frame = Frame { query, is_search: true, is_start: true, ..visitor.frame("Search") };
     let home = Home::load(&visitor).await?;
@@ -201,7 +201,7 @@ pub async fn with_options(visitor: Visitor, options: &str) -> Result<Response, P
 }
 
 /// Sends the content alone, for a box that was emptied.
-pub async fn part(visitor: &Visitor) -> Result<Response, Problem> {
+pub(crate) async fn part(visitor: &Visitor) -> Result<Response, Problem> {
     let home = Home::load(visitor).await?.completed(visitor).await;
     Ok(html(render_part(&home)?))
 }

@@ -113,7 +113,7 @@ const VALUES: &[(Qualifier, &[&str])] = &[
 ];
 
 #[derive(Debug, Deserialize)]
-pub struct SuggestParameters {
+pub(crate) struct SuggestParameters {
     /// The word up to the caret.
     #[serde(default)]
     word: String,
@@ -123,7 +123,7 @@ pub struct SuggestParameters {
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct Suggestion {
+pub(crate) struct Suggestion {
     /// The text that replaces the word.
     text: String,
     about: String,
@@ -154,7 +154,7 @@ impl Suggestion {
     }
 }
 
-pub async fn suggest(
+pub(crate) async fn suggest(
     visitor: Visitor,
     Parameters(typed): Parameters<SuggestParameters>,
 ) -> Result<impl IntoResponse, Problem> {

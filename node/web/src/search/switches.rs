@@ -5,7 +5,7 @@ use aeterna_query::{About, Qualifier, Query};
 
 use crate::links;
 
-pub struct Switch {
+pub(crate) struct Switch {
     pub name: &'static str,
     pub link: String,
     pub is_on: bool,
@@ -25,7 +25,7 @@ impl Switch {
     }
 }
 
-pub fn switches(query: &Query) -> Vec<Switch> {
+pub(crate) fn switches(query: &Query) -> Vec<Switch> {
     if query.about() != About::Code || Intent::from(query) == Intent::Question {
         return Vec::new();
     }

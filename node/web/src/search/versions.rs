@@ -19,7 +19,7 @@ const MAX_FILES: usize = 2_000;
 const DEADLINE: Duration = Duration::from_secs(2);
 
 /// Renders the table for the first page. If the further files cannot be searched in time, it covers only that page.
-pub async fn table(
+pub(super) async fn table(
     visitor: &Visitor,
     query: &Query,
     page: &[SearchResult],

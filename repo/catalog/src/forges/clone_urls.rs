@@ -112,7 +112,11 @@ impl Catalog {
 
     /// Returns what the tenant's forges say about the repository at a URL, or about the repository of the wiki there. The
     /// most trusted comes first. Lists of URLs are left out, because they describe nothing.
-    pub async fn listings_at(&self, tenant: &str, url: &str) -> Result<Vec<Listing>, CatalogError> {
+    pub(crate) async fn listings_at(
+        &self,
+        tenant: &str,
+        url: &str,
+    ) -> Result<Vec<Listing>, CatalogError> {
         Ok(self.resolve_url(tenant, url).await?.listings)
     }
 

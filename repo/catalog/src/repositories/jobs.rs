@@ -59,7 +59,7 @@ impl Job {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QuietRepository {
+pub(crate) struct QuietRepository {
     pub id: RepositoryId,
     pub url: String,
     pub since: Duration,
@@ -201,7 +201,7 @@ impl Catalog {
     /// Returns the repositories that have no planned job and have not changed since `before`, except for ready
     /// repositories whose forge reports pushes. A fenced catalog covers only its shard. Timestamps more than `now -
     /// before` in the future come from a wrong clock, and count as old.
-    pub async fn quiet_repositories(
+    pub(crate) async fn quiet_repositories(
         &self,
         before: i64,
     ) -> Result<Vec<QuietRepository>, CatalogError> {

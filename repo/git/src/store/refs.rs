@@ -7,7 +7,7 @@ use gix::hash::ObjectId;
 
 pub(crate) const HEADS: &[u8] = b"refs/heads/";
 pub(crate) const TAGS: &[u8] = b"refs/tags/";
-pub const DETACHED_HEAD: &str = "HEAD";
+pub(crate) const DETACHED_HEAD: &str = "HEAD";
 /// Ref that stores HEAD's commit in a mirror. HEAD may be detached, or on a branch that was not fetched.
 pub const HEAD_REF: &str = "refs/aeterna/HEAD";
 
@@ -120,13 +120,13 @@ impl RefSnapshot {
 /// A glob matches branches; one that starts with `tags/` or `refs/tags/` matches tags; `HEAD` is
 /// the default branch; `!` before a glob excludes its matches. Exclusions alone select all other
 /// branches. `*` also matches `/`.
-pub struct Selector<'g> {
+pub(crate) struct Selector<'g> {
     globs: Vec<(bool, &'g str)>,
 }
 
 impl<'g> Selector<'g> {
     /// An empty list selects the default branch.
-    pub fn new(globs: &'g [String]) -> Self {
+    pub(crate) fn new(globs: &'g [String]) -> Self {
         let excludes_only = !globs.is_empty() && globs.iter().all(|glob| glob.starts_with('!'));
         let all = excludes_only.then_some((true, "*"));
         let globs = globs.iter().map(|glob| match glob.strip_prefix('!') {
@@ -141,7 +141,7 @@ impl<'g> Selector<'g> {
         last.is_some_and(|(wanted, _)| *wanted)
     }
 
-    pub fn wants_head(&self) -> bool {
+    pub(crate) fn wants_head(&self) -> bool {
         self.globs.is_empty() || self.decide(|glob| glob == "HEAD")
     }
 
@@ -149,7 +149,7 @@ impl<'g> Selector<'g> {
         self.decide(|glob| is_default && glob == "HEAD" || matches_branch(glob, name))
     }
 
-    pub fn wants_tag(&self, name: &BStr) -> bool {
+    pub(crate) fn wants_tag(&self, name: &BStr) -> bool {
         self.decide(|glob| tag_glob(glob).is_some_and(|glob| matches_glob(glob, name)))
     }
 

@@ -233,7 +233,7 @@ impl RepoManager {
     }
 
     /// Like [`Catalog::insert`], but a URL that redirects to an existing repository counts as the URL of that one.
-    pub async fn insert_resolved(
+    pub(crate) async fn insert_resolved(
         &self,
         catalog: &Catalog,
         new: &NewRepository,

@@ -6,7 +6,7 @@ use crate::harness::escape;
 
 /// What a caller gets who may not find the hidden repository.
 #[derive(Clone, Copy, Debug)]
-pub enum Outsider {
+pub(super) enum Outsider {
     /// An answer with `open/v0`.
     Finds,
     /// An answer that needs no results, since the request aims at the hidden repository's content.
@@ -109,7 +109,7 @@ const TARGETS: &[(Outsider, &str)] = &[
 ];
 
 /// Returns the targets of all requests. Each query is sent to the API and to the search page.
-pub fn all(old: &str, own: &str) -> Vec<(Outsider, String)> {
+pub(super) fn all(old: &str, own: &str) -> Vec<(Outsider, String)> {
     let filled = |text: &str| text.replace("{old}", old).replace("{own}", own);
     let mut all: Vec<_> =
         TARGETS.iter().map(|(outsider, target)| (*outsider, filled(target))).collect();

@@ -18,7 +18,7 @@ enum Write {
 }
 
 #[derive(Debug, Default)]
-pub struct Disk {
+pub(super) struct Disk {
     /// The content that reads return.
     seen: Vec<u8>,
     /// The content that survives a loss of power.
@@ -31,7 +31,7 @@ pub struct Disk {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Shared(Arc<Mutex<Disk>>);
+pub(super) struct Shared(Arc<Mutex<Disk>>);
 
 fn apply(image: &mut Vec<u8>, write: &Write) {
     match write {
@@ -69,7 +69,7 @@ impl Disk {
     }
 
     /// Returns the content after a loss of power. Each unsynced write is lost, torn or kept.
-    pub fn after_loss(&self, seed: u64) -> Vec<u8> {
+    pub(crate) fn after_loss(&self, seed: u64) -> Vec<u8> {
         let mut image = self.durable.clone();
         let mut random = Random::new(seed);
         for write in &self.pending {
@@ -91,16 +91,16 @@ impl Disk {
 }
 
 impl Shared {
-    pub fn disk(&self) -> MutexGuard<'_, Disk> {
+    pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {
         self.0.lock().unwrap()
     }
 
-    pub fn with(image: Vec<u8>) -> Self {
+    pub(super) fn with(image: Vec<u8>) -> Self {
         let disk = Disk { seen: image.clone(), durable: image, ..Disk::default() };
         Self(Arc::new(Mutex::new(disk)))
     }
 
-    pub fn open(&self) -> Result<Store, redb::Error> {
+    pub(super) fn open(&self) -> Result<Store, redb::Error> {
         let disk = self.clone();
         Store::with_opener(move || Ok(redb::Builder::new().create_with_backend(disk.clone())?))
     }

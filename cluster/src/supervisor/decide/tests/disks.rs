@@ -24,7 +24,7 @@ pub(super) struct Disks {
 
 impl Disks {
     /// Returns a balanced cluster in which all copies exist.
-    pub fn new(nodes: u64, shards: u32, copies: usize) -> Self {
+    pub(super) fn new(nodes: u64, shards: u32, copies: usize) -> Self {
         let mut world = TestCluster::new(nodes, shards);
         (world.rules.rebalance, world.rules.copies) = (true, copies);
         world.rules.rebalance_interval = secs(10);
@@ -42,16 +42,16 @@ impl Disks {
         disks
     }
 
-    pub fn peer(&mut self, number: u64) -> &mut PeerView {
+    pub(super) fn peer(&mut self, number: u64) -> &mut PeerView {
         self.world.peers.get_mut(&name(number)).unwrap()
     }
 
-    pub fn report(&mut self, number: u64) -> &mut Holdings {
+    pub(super) fn report(&mut self, number: u64) -> &mut Holdings {
         self.reports.entry(name(number)).or_default()
     }
 
     /// Lets time pass, and returns how many commands the leader has proposed.
-    pub fn run(&mut self, time: Duration) -> usize {
+    pub(super) fn run(&mut self, time: Duration) -> usize {
         let (end, mut proposed) = (self.world.now + time, 0);
         while self.world.now < end {
             self.follow_map();
@@ -128,16 +128,16 @@ impl Disks {
     }
 
     /// Returns the owner and the replicas of each shard.
-    pub fn placement(&self) -> Vec<Vec<NodeName>> {
+    pub(super) fn placement(&self) -> Vec<Vec<NodeName>> {
         self.world.map.shards().iter().map(holders).collect()
     }
 
-    pub fn held(&self, number: u64) -> usize {
+    pub(super) fn held(&self, number: u64) -> usize {
         self.placement().iter().filter(|holders| holders.contains(&name(number))).count()
     }
 
     /// Returns for each shard how many of its holders are alive and have a current copy.
-    pub fn copies(&self) -> BTreeSet<usize> {
+    pub(super) fn copies(&self) -> BTreeSet<usize> {
         let copies = (0..).map(ShardId).zip(self.placement()).map(|(number, holders)| {
             let has_copy = |name: &&NodeName| {
                 self.world.peers[*name].alive() && self.reports[*name].has_copy(number)
@@ -147,7 +147,7 @@ impl Disks {
         copies.collect()
     }
 
-    pub fn is_green(&self) -> bool {
+    pub(super) fn is_green(&self) -> bool {
         let TestCluster { map, rules, .. } = &self.world;
         self.copies() == [rules.copies].into()
             && self.placement().iter().all(|holders| holders.len() == rules.copies)

@@ -6,7 +6,7 @@ use crate::gossip::Holdings;
 
 impl Disks {
     /// Stops a node in an orderly way. The leader learns of the departure before gossip shows the reason.
-    pub fn stop(&mut self, number: u64) {
+    pub(super) fn stop(&mut self, number: u64) {
         self.world.map.apply(Command::Leave { node: name(number) });
         self.run(secs(1));
         self.peer(number).draining = true;
@@ -23,7 +23,7 @@ impl Disks {
     }
 
     /// Starts a node, which takes a while to rejoin.
-    pub fn start(&mut self, number: u64) {
+    pub(super) fn start(&mut self, number: u64) {
         self.world.hear(number);
         let peer = self.peer(number);
         (peer.generation, peer.draining) = (peer.generation + 1, false);

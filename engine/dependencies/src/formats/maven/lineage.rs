@@ -29,7 +29,7 @@ pub(super) struct Managed<'a> {
 }
 
 impl Lineage {
-    pub fn load(path: &str, pom: Rc<Pom>, related: &mut Related<'_>) -> Self {
+    pub(super) fn load(path: &str, pom: Rc<Pom>, related: &mut Related<'_>) -> Self {
         let ancestors = std::iter::successors(Some((path.to_owned(), pom)), |child| {
             let path = paths::join(paths::folder(&child.0), child.1.parent.as_ref()?)?;
             let parent = Pom::load(&path, related)?;
@@ -38,16 +38,16 @@ impl Lineage {
         Self(ancestors.take(MAX_PARENTS).collect())
     }
 
-    pub fn references(&self) -> impl Iterator<Item = &Reference> {
+    pub(super) fn references(&self) -> impl Iterator<Item = &Reference> {
         self.0.iter().flat_map(|(_, pom)| &pom.references)
     }
 
-    pub fn profiles(&self) -> impl Iterator<Item = &Properties> {
+    pub(crate) fn profiles(&self) -> impl Iterator<Item = &Properties> {
         self.0.iter().flat_map(|(_, pom)| &pom.profiles)
     }
 
     /// Whether an ancestor outside the repository may manage versions.
-    pub fn has_unknown_ancestor(&self) -> bool {
+    pub(crate) fn has_unknown_ancestor(&self) -> bool {
         let Some((_, last)) = self.0.last() else { return false };
         let part = |name: &str| last.properties.get(name).map(String::as_str);
         let (group, artifact) = (part("project.parent.groupId"), part("project.parent.artifactId"));
@@ -56,7 +56,12 @@ impl Lineage {
     }
 
     /// Substitutes properties, up to the first one that is not defined.
-    pub fn expand(&self, text: &str, profile: Option<&Properties>, pace: &Pace<'_>) -> String {
+    pub(super) fn expand(
+        &self,
+        text: &str,
+        profile: Option<&Properties>,
+        pace: &Pace<'_>,
+    ) -> String {
         let mut text = text.to_owned();
         for _ in 0..MAX_SUBSTITUTIONS {
             let Some((before, rest)) = text.split_once("${") else { break };
@@ -73,13 +78,13 @@ impl Lineage {
     }
 
     /// The values of a text by default, and in each profile.
-    pub fn values(&self, text: &str, pace: &Pace<'_>) -> Vec<String> {
+    pub(super) fn values(&self, text: &str, pace: &Pace<'_>) -> Vec<String> {
         let profiles = self.profiles().take_while(|_| text.contains('$') && pace.take(1).is_ok());
         profiles.map(Some).chain([None]).map(|profile| self.expand(text, profile, pace)).collect()
     }
 
     /// The managed versions of each wanted package: the nearest ones, and those of profiles.
-    pub fn managed(
+    pub(super) fn managed(
         &self,
         wants: &dyn Fn(&str) -> bool,
         pace: &Pace<'_>,

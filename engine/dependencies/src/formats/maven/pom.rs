@@ -146,11 +146,11 @@ fn without_html_entities(text: &str) -> Cow<'_, str> {
 }
 
 impl Pom {
-    pub fn load(path: &str, related: &mut Related<'_>) -> Option<Rc<Self>> {
+    pub(super) fn load(path: &str, related: &mut Related<'_>) -> Option<Rc<Self>> {
         related.load("", path, |text, pace| Self::parse(text, pace).ok())
     }
 
-    pub fn parse(text: &str, pace: &Pace<'_>) -> Result<Self, Unread> {
+    pub(super) fn parse(text: &str, pace: &Pace<'_>) -> Result<Self, Unread> {
         check_size(text)?;
         let text = &*without_html_entities(text);
         // Entities can expand to far more text than the file has.
@@ -207,7 +207,7 @@ impl Pom {
         }
     }
 
-    pub fn is_parent_of(&self, child: &Self) -> bool {
+    pub(crate) fn is_parent_of(&self, child: &Self) -> bool {
         ["groupId", "artifactId", "version"].iter().all(|name| {
             let wanted = child.properties.get(&format!("project.parent.{name}"));
             wanted.is_none() || wanted == self.properties.get(&format!("project.{name}"))

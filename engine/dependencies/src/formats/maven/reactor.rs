@@ -27,7 +27,7 @@ pub(super) struct Reactor {
 
 impl Reactor {
     /// The outermost build that has the POM at `path` as a module.
-    pub fn around(path: &str, related: &mut Related<'_>) -> Rc<Self> {
+    pub(super) fn around(path: &str, related: &mut Related<'_>) -> Rc<Self> {
         let folders: Vec<_> = paths::ancestors(path).collect();
         let found = folders.into_iter().rev().find_map(|folder| {
             let root = paths::join(folder, "pom.xml")?;
@@ -63,7 +63,7 @@ impl Reactor {
     }
 
     /// The versions that a dependency of the POM at `path` has in that POM's heirs.
-    pub fn inherited(
+    pub(super) fn inherited(
         &self,
         path: &str,
         package: &str,
@@ -83,7 +83,7 @@ impl Reactor {
     }
 
     /// The versions that the BOMs of a project give to a package that it does not manage itself.
-    pub fn imported(&self, project: &Lineage, package: &str, pace: &Pace<'_>) -> Versions {
+    pub(crate) fn imported(&self, project: &Lineage, package: &str, pace: &Pace<'_>) -> Versions {
         let mut versions = Versions::new();
         if !self.import(project, package, 0, pace, &mut versions) {
             versions.insert(None);

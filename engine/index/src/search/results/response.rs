@@ -42,7 +42,7 @@ impl Visible {
     }
 
     /// Returns whether the caller may see an account, by its [`Ticket::shown_with`](crate::Ticket::shown_with).
-    pub fn contains_account(&self, id: &RepositoryId) -> bool {
+    pub(crate) fn contains_account(&self, id: &RepositoryId) -> bool {
         self.contains(&EVERY_ACCOUNT) || self.contains(id)
     }
 

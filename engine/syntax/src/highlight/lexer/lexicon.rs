@@ -32,11 +32,11 @@ const SOURCES: [&str; 3] = [
     include_str!("lexicons/formats.txt"),
 ];
 
-pub static LEXICONS: LazyLock<Lexicons> = LazyLock::new(Lexicons::parse);
+pub(crate) static LEXICONS: LazyLock<Lexicons> = LazyLock::new(Lexicons::parse);
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Flag {
+pub(super) enum Flag {
     /// A name before `(` is a function.
     Calls,
     /// Names in CamelCase are types.
@@ -68,7 +68,7 @@ pub enum Flag {
 }
 
 #[derive(Clone)]
-pub struct Span {
+pub(super) struct Span {
     pub open: Vec<u8>,
     /// Empty if the span ends with its line.
     pub close: Vec<u8>,
@@ -78,7 +78,7 @@ pub struct Span {
 }
 
 #[derive(Clone)]
-pub struct Interpolation {
+pub(crate) struct Interpolation {
     pub quote: Vec<u8>,
     pub open: Vec<u8>,
     /// The brackets around the code; `None` if it is a name.
@@ -87,14 +87,14 @@ pub struct Interpolation {
 }
 
 #[derive(Clone)]
-pub struct LineRule {
+pub(crate) struct LineRule {
     pub prefix: Vec<u8>,
     pub style: Style,
     pub may_be_indented: bool,
 }
 
 #[derive(Clone, Default)]
-pub struct Lexicon {
+pub(crate) struct Lexicon {
     /// Sorted by the length of the opening delimiter, longest first.
     pub spans: Vec<Span>,
     pub interpolations: Vec<Interpolation>,
@@ -109,7 +109,7 @@ pub struct Lexicon {
 }
 
 impl Lexicon {
-    pub fn has(&self, flag: Flag) -> bool {
+    pub(crate) fn has(&self, flag: Flag) -> bool {
         self.flags & (1 << flag as u16) != 0
     }
 
@@ -195,7 +195,7 @@ fn style(name: &str) -> Option<Style> {
 }
 
 #[derive(Default)]
-pub struct Lexicons {
+pub(crate) struct Lexicons {
     pub by_name: HashMap<&'static str, Arc<Lexicon>>,
 }
 

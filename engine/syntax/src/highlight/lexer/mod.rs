@@ -20,12 +20,12 @@ use super::style::{Style, Styles};
 use lexicon::{LEXICONS, Lexicon};
 
 /// Larger texts, in bytes, get no colours.
-pub const MAX_COLOURED: usize = 4 << 20;
+pub(crate) const MAX_COLOURED: usize = 4 << 20;
 /// Limit on the nesting of embedded languages, such as CSS in HTML in Markdown.
 const MAX_DEPTH: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
+pub(super) enum Extent {
     File,
     /// Lines that may begin or end within a comment or string.
     Snippet,
@@ -33,7 +33,7 @@ pub enum Extent {
     Regions,
 }
 
-pub fn colours(language: &str, text: &[u8], extent: Extent) -> Styles {
+pub(super) fn colours(language: &str, text: &[u8], extent: Extent) -> Styles {
     let mut styles = Styles::new();
     if let Some(lexicon) = LEXICONS.by_name.get(language).filter(|_| text.len() <= MAX_COLOURED) {
         let mut lexer = Lexer::new(lexicon, text, &mut styles);
@@ -46,11 +46,11 @@ pub fn colours(language: &str, text: &[u8], extent: Extent) -> Styles {
     styles
 }
 
-pub fn has_colours(language: &str) -> bool {
+pub(crate) fn has_colours(language: &str) -> bool {
     LEXICONS.by_name.contains_key(language)
 }
 
-pub fn languages() -> impl Iterator<Item = &'static str> {
+pub(super) fn languages() -> impl Iterator<Item = &'static str> {
     LEXICONS.by_name.keys().copied().filter(|name| !name.starts_with('@'))
 }
 

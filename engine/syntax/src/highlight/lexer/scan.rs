@@ -11,33 +11,33 @@ fn record(_bytes: usize) {
 }
 
 /// Returns the position of the first byte at or after `from` that `accepts` refuses, or the end of the text.
-pub fn skip(text: &[u8], from: usize, accepts: impl Fn(u8) -> bool) -> usize {
+pub(super) fn skip(text: &[u8], from: usize, accepts: impl Fn(u8) -> bool) -> usize {
     let rest = text.get(from..).unwrap_or_default();
     let length = rest.iter().position(|byte| !accepts(*byte)).unwrap_or(rest.len());
     record(length);
     text.len() - rest.len() + length
 }
 
-pub fn find(text: &[u8], from: usize, wanted: &[u8]) -> Option<usize> {
+pub(super) fn find(text: &[u8], from: usize, wanted: &[u8]) -> Option<usize> {
     let rest = text.get(from..)?;
     let found = memchr::memmem::find(rest, wanted);
     record(found.unwrap_or(rest.len()));
     found.map(|at| from + at)
 }
 
-pub fn line_end(text: &[u8], from: usize) -> usize {
+pub(super) fn line_end(text: &[u8], from: usize) -> usize {
     skip(text, from, |byte| !matches!(byte, b'\n' | b'\r'))
 }
 
 /// Returns the start of the next line, or the end of the text.
-pub fn next_line(text: &[u8], from: usize) -> usize {
+pub(super) fn next_line(text: &[u8], from: usize) -> usize {
     text.len().min(skip(text, from, |byte| byte != b'\n') + 1)
 }
 
-pub fn skip_blanks(text: &[u8], from: usize) -> usize {
+pub(crate) fn skip_blanks(text: &[u8], from: usize) -> usize {
     skip(text, from, |byte| matches!(byte, b' ' | b'\t'))
 }
 
-pub fn is_word(byte: u8) -> bool {
+pub(super) fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
 }

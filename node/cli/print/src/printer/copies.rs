@@ -8,7 +8,7 @@ use super::{DIM, Printer};
 use crate::text::{paint, printable};
 
 impl<W: Write> Printer<W> {
-    pub fn copies(&mut self, copies: &Copies) -> io::Result<()> {
+    pub(crate) fn copies(&mut self, copies: &Copies) -> io::Result<()> {
         let line = copies.described(&|file: &CopiedFile| {
             let (repository, path) = (file.repository.as_bytes(), file.path.as_bytes());
             let on_disk = self.local.find(repository, path);

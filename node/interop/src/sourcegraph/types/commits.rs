@@ -14,7 +14,7 @@ use super::lines_of;
 /// A commit with the matches in its message, or in its changes.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FoundCommit {
+pub(crate) struct FoundCommit {
     /// Repository, author and subject, in Markdown.
     label: String,
     /// The commit's page, relative to the server's URL.

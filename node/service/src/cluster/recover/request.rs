@@ -145,7 +145,7 @@ impl Cluster {
 /// Recovers the group if an operator has requested it. Skips the recovery if the group works again, another node has
 /// recovered it, or a lost voter is back with its disk; the node then starts as usual. After other errors, the next start
 /// tries again.
-pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
+pub(crate) async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     let path = config.data.join(FOLDER).join(REQUEST_FILE);
     // An unreadable request is an error: the names of the lost voters are needed to detect that a voter has returned.
     let Some(lost) = read_json::<Vec<String>>(&path)? else { return Ok(()) };

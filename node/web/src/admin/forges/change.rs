@@ -30,7 +30,7 @@ struct ChangePage {
     credential: Option<String>,
 }
 
-pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     let connected = Connected::read(&visitor, &id).await?;
     let form = ConnectForm::filled(&connected.connection);
     shown(&visitor, connected, form, Draft::default()).await
@@ -60,7 +60,7 @@ async fn shown(
     frame.send(&shown)
 }
 
-pub async fn submit(
+pub(crate) async fn submit(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(form): Form<ConnectForm>,

@@ -13,7 +13,7 @@ use crate::frame::entries_of;
 /// A form has the token as it was typed, and its preview has it encrypted.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct ConnectForm {
+pub(crate) struct ConnectForm {
     pub(super) url: String,
     pub(super) token: Option<Secret>,
     pub(super) sealed_token: String,

@@ -24,7 +24,7 @@ enum Part {
 }
 
 #[derive(Deserialize)]
-pub struct RemoveForm {
+pub(crate) struct RemoveForm {
     remove: Part,
 }
 
@@ -44,7 +44,7 @@ fn is_emptied(connection: &Connection) -> bool {
     connection.filter.exclude.iter().any(|glob| glob == EVERYTHING)
 }
 
-pub async fn ask(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+pub(crate) async fn ask(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     shown(&visitor, Connected::read(&visitor, &id).await?, Draft::default()).await
 }
 
@@ -61,7 +61,7 @@ async fn shown(visitor: &Visitor, connected: Connected, draft: Draft) -> Result<
     frame.send(&RemovePage { connected, draft, by_forge, is_emptied, has_repositories })
 }
 
-pub async fn submit(
+pub(crate) async fn submit(
     visitor: Visitor,
     Path(id): Path<String>,
     Form(form): Form<RemoveForm>,

@@ -36,7 +36,7 @@ const ANY_REPOSITORY: &str = "*/*";
 const ANY_HOST: &str = "*";
 const SOMEONE_ELSE: &str = "someone else";
 
-pub struct Changes {
+pub(super) struct Changes {
     /// Gains come first.
     pub rows: Vec<Row>,
     /// Numbers of the repositories that the editor finds, and of the people with a sign-in or token.
@@ -46,14 +46,14 @@ pub struct Changes {
     pub gaps: Vec<String>,
 }
 
-pub struct Row {
+pub(super) struct Row {
     /// The roles, groups and users of the policies, and then the real callers.
     pub callers: [Listed; 2],
     pub change: Change,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct Change {
+pub(super) struct Change {
     pub is_loss: bool,
     actions: Vec<Action>,
     pub resources: Listed,
@@ -61,7 +61,7 @@ pub struct Change {
 
 /// The start of a list, and the number of further entries.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct Listed {
+pub(super) struct Listed {
     pub first: Vec<String>,
     pub more: usize,
 }
@@ -73,7 +73,7 @@ impl Listed {
 }
 
 impl Change {
-    pub fn action_names(&self) -> String {
+    pub(crate) fn action_names(&self) -> String {
         Vec::from_iter(self.actions.iter().map(|action| action.name())).join(", ")
     }
 }
@@ -94,7 +94,10 @@ enum SubjectKind {
     Known,
 }
 
-pub async fn compare(visitor: &Visitor, draft: Arc<PolicyEvaluator>) -> Result<Changes, Problem> {
+pub(crate) async fn compare(
+    visitor: &Visitor,
+    draft: Arc<PolicyEvaluator>,
+) -> Result<Changes, Problem> {
     let (state, tenant) = (Arc::clone(&visitor.state), visitor.caller.tenant.clone());
     let in_force = state.access.policies_in_force().ok_or(PolicyChangeError::Off)?;
     let mentions = in_force.mentions() | draft.mentions();

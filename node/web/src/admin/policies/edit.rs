@@ -145,7 +145,7 @@ impl Editor {
     }
 }
 
-pub async fn show(
+pub(crate) async fn show(
     visitor: Visitor,
     Parameters(wanted): Parameters<PolicyParameters>,
 ) -> Result<Response, Problem> {
@@ -164,7 +164,7 @@ pub async fn show(
     Editor { comment, ..Editor::new(&visitor, earlier.documents, replaces) }.send(&visitor)
 }
 
-pub async fn submit(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
+pub(crate) async fn submit(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
     require_permission(&visitor, "replace").await?;
     let replaces = fields.text("replaces").parse::<u64>();
     let replaces = replaces.map_err(|_| {

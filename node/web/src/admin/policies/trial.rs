@@ -21,7 +21,7 @@ const MAX_TOKENS: u32 = 1_000;
 const MAX_DIFFERENT_TOKENS: usize = 20;
 const SEARCH: Action = Action::SearchRepository;
 
-pub struct Trial {
+pub(super) struct Trial {
     pub principal: String,
     /// Sentences with the roles and groups that were used, and their sources.
     pub memberships: Vec<String>,
@@ -38,7 +38,7 @@ pub struct Trial {
     pub rows: Vec<Row>,
 }
 
-pub struct Row {
+pub(super) struct Row {
     pub name: String,
     /// Whether only the name was decided.
     pub is_assumed: bool,
@@ -47,7 +47,7 @@ pub struct Row {
     pub reason: String,
 }
 
-pub async fn run(
+pub(super) async fn run(
     visitor: &Visitor,
     form: &PersonForm,
     name: &str,

@@ -8,7 +8,7 @@ use crate::links;
 const HEAD: usize = 400;
 
 #[derive(Clone, Copy)]
-pub struct Kind {
+pub(super) struct Kind {
     offset: usize,
     signature: &'static [u8],
     pub name: &'static str,
@@ -63,20 +63,20 @@ const KINDS: &[Kind] = &[
     image(0, b"BM", "image/bmp"),
 ];
 
-pub fn kind(bytes: &[u8]) -> Option<Kind> {
+pub(super) fn kind(bytes: &[u8]) -> Option<Kind> {
     let fits = |kind: &&Kind| {
         bytes.get(kind.offset..).is_some_and(|rest| rest.starts_with(kind.signature))
     };
     KINDS.iter().find(fits).copied()
 }
 
-pub fn head(file: &File) -> Vec<u8> {
+pub(super) fn head(file: &File) -> Vec<u8> {
     let base64 = file.content_base64.as_deref().map(|all| all.get(..HEAD).unwrap_or(all));
     links::bytes(&file.content[..file.content.floor_char_boundary(HEAD)], base64)
 }
 
 /// Returns the size of the file that a Git LFS pointer refers to.
-pub fn lfs_size(content: &str) -> Option<u64> {
+pub(crate) fn lfs_size(content: &str) -> Option<u64> {
     let fields = content.strip_prefix("version https://git-lfs.github.com/spec/v1\n")?;
     fields.lines().find_map(|line| line.strip_prefix("size ")?.parse().ok())
 }

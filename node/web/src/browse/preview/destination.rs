@@ -14,7 +14,7 @@ const MAX_LINK: usize = 2_000;
 const ID_PREFIX: &str = "doc-";
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Destination {
+pub(crate) enum Destination {
     /// An address on this server.
     Local(String),
     Remote(Url),
@@ -76,7 +76,7 @@ impl Location {
 }
 
 /// Returns the id of a heading or anchor by GitHub's rule: lower case, without punctuation, and with hyphens for spaces.
-pub fn id(name: &str) -> String {
+pub(super) fn id(name: &str) -> String {
     let is_kept = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_');
     let name: String = name.trim().to_lowercase().chars().filter(is_kept).collect();
     format!("{ID_PREFIX}{}", name.replace(' ', "-"))

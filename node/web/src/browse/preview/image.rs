@@ -18,7 +18,11 @@ const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resour
 const SVG_HEAD: usize = 8 << 10;
 
 /// Sends a file or a notebook output, provided that its content is an image.
-pub async fn image(visitor: &Visitor, at: &Location, view: &View) -> Result<Response, Problem> {
+pub(crate) async fn image(
+    visitor: &Visitor,
+    at: &Location,
+    view: &View,
+) -> Result<Response, Problem> {
     let file: File = visitor.get(&at.api("/file")).await?;
     let (cell, output) = (view.cell, view.output);
     let read = move || match cell {

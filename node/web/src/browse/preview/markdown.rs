@@ -11,7 +11,7 @@ use super::raw_html;
 use super::writer::{Rendered, Writer, shortened};
 
 /// Larger documents, in bytes, are shown as source.
-pub const MAX_SOURCE: usize = 1 << 20;
+pub(crate) const MAX_SOURCE: usize = 1 << 20;
 /// Maximum length of a footnote's name, in bytes.
 const MAX_FOOTNOTE: usize = 50;
 /// Number of cells that tables may have beyond one for each byte of their document.
@@ -24,13 +24,13 @@ const OPTIONS: Options = Options::ENABLE_FOOTNOTES
     .union(Options::ENABLE_GFM);
 
 /// Renders the blocks from byte offset `from` until the page is full.
-pub fn render(text: &str, from: usize, mut writer: Writer<'_>) -> Rendered {
+pub(super) fn render(text: &str, from: usize, mut writer: Writer<'_>) -> Rendered {
     let next = blocks(text, &mut writer, Some(from));
     writer.finish(next)
 }
 
 /// Writes all blocks, and closes the raw HTML that they leave open.
-pub fn write_all(text: &str, writer: &mut Writer<'_>) {
+pub(super) fn write_all(text: &str, writer: &mut Writer<'_>) {
     let depth = writer.depth();
     blocks(shortened(text, MAX_SOURCE), writer, None);
     writer.close_to(depth);

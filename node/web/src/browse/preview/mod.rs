@@ -21,8 +21,9 @@ use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
-pub use self::image::image;
-pub use self::readme::{Readme, readme};
+pub(crate) use self::image::image;
+pub(crate) use self::readme::Readme;
+pub(crate) use self::readme::readme;
 use self::writer::{Rendered, Writer};
 use super::files::{Breadcrumbs, MAX_SHOWN};
 use super::location::Location;
@@ -37,7 +38,7 @@ const MAX_NOTEBOOK: usize = 32 << 20;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct View {
+pub(crate) struct View {
     /// Requests the source instead of the preview, as on GitHub.
     plain: Option<String>,
     /// A query whose matches are marked. If it is not empty, the source is shown.
@@ -50,14 +51,14 @@ pub struct View {
 }
 
 impl View {
-    pub fn of(uri: &Uri) -> Result<Self, Problem> {
+    pub(crate) fn of(uri: &Uri) -> Result<Self, Problem> {
         serde_urlencoded::from_str(uri.query().unwrap_or_default()).map_err(|error| {
             let detail = format!("`from`, `cell` and `output` each take one number: {error}");
             Problem::parameter("from", detail)
         })
     }
 
-    pub fn source() -> Self {
+    pub(crate) fn source() -> Self {
         Self { plain: Some(String::new()), ..Self::default() }
     }
 
@@ -89,7 +90,7 @@ enum Body {
 /// The content that a file's page shows above or instead of the source.
 #[derive(Template)]
 #[template(path = "preview.html")]
-pub struct Preview {
+pub(crate) struct Preview {
     /// Links to the rendered form and to the source, for a file that has both.
     forms: Option<(String, String)>,
     body: Body,
@@ -98,7 +99,7 @@ pub struct Preview {
 impl Preview {
     const SOURCE: Self = Self { forms: None, body: Body::Source };
 
-    pub async fn of(location: Location, file: &File, view: &View) -> Result<Self, Problem> {
+    pub(crate) async fn of(location: Location, file: &File, view: &View) -> Result<Self, Problem> {
         let kind = binary::kind(&binary::head(file));
         let is_binary = file.is_binary();
         let size = text::size(file.size_bytes);
@@ -131,7 +132,7 @@ impl Preview {
         Ok(preview)
     }
 
-    pub fn shows_source(&self) -> bool {
+    pub(crate) fn shows_source(&self) -> bool {
         matches!(self.body, Body::Source)
     }
 
@@ -174,7 +175,7 @@ struct TooLargePage {
 }
 
 /// Builds the response for a file's page after the API has refused to read the file.
-pub async fn refused(
+pub(crate) async fn refused(
     visitor: &Visitor,
     location: &Location,
     problem: Problem,

@@ -15,7 +15,12 @@ const SVG: &str = "image/svg+xml";
 const IMAGES: [&str; 4] = ["image/png", "image/jpeg", "image/gif", SVG];
 
 /// Renders one page of cells, beginning with `from`. Returns `None` if the text is not a notebook.
-pub fn render(text: &str, from: usize, commit: &str, mut writer: Writer<'_>) -> Option<Rendered> {
+pub(super) fn render(
+    text: &str,
+    from: usize,
+    commit: &str,
+    mut writer: Writer<'_>,
+) -> Option<Rendered> {
     let notebook = json::parse(text.as_bytes())?;
     let metadata = &notebook["metadata"];
     let names = [&metadata["language_info"]["name"], &metadata["kernelspec"]["language"]];
@@ -80,7 +85,7 @@ fn write_output(output: &Value, image: &str, writer: &mut Writer<'_>) {
     writer.code_block("", &format!("{}{more}", shortened(&text, MAX_OUTPUT)), class);
 }
 
-pub fn image(text: &str, cell: usize, output: usize) -> Option<Vec<u8>> {
+pub(crate) fn image(text: &str, cell: usize, output: usize) -> Option<Vec<u8>> {
     let notebook = json::parse(text.as_bytes())?;
     let data = &notebook["cells"][cell]["outputs"][output]["data"];
     let kind = IMAGES.into_iter().find(|kind| data.get(kind).is_some())?;

@@ -78,7 +78,7 @@ struct Tag<'a> {
     attributes: Vec<(&'a str, &'a str)>,
 }
 
-pub fn write(html: &str, writer: &mut Writer<'_>) {
+pub(super) fn write(html: &str, writer: &mut Writer<'_>) {
     let mut rest = html;
     while let Some((text, after)) = rest.split_once('<') {
         if writer.must_cut() {

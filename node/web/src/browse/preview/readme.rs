@@ -29,7 +29,7 @@ const NAMES: [&str; 7] = [
 
 #[derive(Template)]
 #[template(path = "readme.html")]
-pub struct Readme {
+pub(crate) struct Readme {
     name: String,
     link: String,
     /// The markup, or why the file cannot be shown.
@@ -39,7 +39,7 @@ pub struct Readme {
 }
 
 /// Renders a folder's README, if it has one. On failure, an error message is rendered instead.
-pub async fn readme(
+pub(crate) async fn readme(
     visitor: &Visitor,
     folder: &Location,
     entries: &[FolderEntry],

@@ -19,7 +19,7 @@ const CHUNK: usize = 200;
 const MAX_LABEL: usize = 300;
 const HEADINGS: [&str; 6] = ["h1", "h2", "h3", "h4", "h5", "h6"];
 
-pub struct Rendered {
+pub(super) struct Rendered {
     pub html: Html,
     /// Where the next page begins.
     pub next: Option<usize>,
@@ -41,7 +41,7 @@ struct Heading {
     text: String,
 }
 
-pub struct Writer<'a> {
+pub(super) struct Writer<'a> {
     pub location: &'a Location,
     html: Html,
     limit: usize,
@@ -58,7 +58,7 @@ pub struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// `limit` is in bytes of markup.
-    pub fn new(location: &'a Location, limit: usize, base_level: usize) -> Self {
+    pub(super) fn new(location: &'a Location, limit: usize, base_level: usize) -> Self {
         Self {
             location,
             html: Html::default(),
@@ -72,28 +72,28 @@ impl<'a> Writer<'a> {
         }
     }
 
-    pub fn finish(mut self, next: Option<usize>) -> Rendered {
+    pub(super) fn finish(mut self, next: Option<usize>) -> Rendered {
         self.close_to(0);
         Rendered { html: self.html, next, is_cut: self.is_cut }
     }
 
     /// Returns whether the next block belongs on the next page.
-    pub fn is_nearly_full(&self) -> bool {
+    pub(crate) fn is_nearly_full(&self) -> bool {
         self.html.0.len() > self.limit / 4 * 3
     }
 
     /// Returns whether the limit is reached. The caller then leaves out the rest of its block.
-    pub fn must_cut(&mut self) -> bool {
+    pub(crate) fn must_cut(&mut self) -> bool {
         self.is_cut |= self.html.0.len() > self.limit;
         self.is_cut
     }
 
-    pub fn is_in(&self, name: &str) -> bool {
+    pub(crate) fn is_in(&self, name: &str) -> bool {
         self.open.iter().any(|element| element.name == name)
     }
 
     /// Writes a void element or a start tag.
-    pub fn tag(&mut self, name: &'static str, attributes: &[(&'static str, &str)]) {
+    pub(crate) fn tag(&mut self, name: &'static str, attributes: &[(&'static str, &str)]) {
         self.html.0.extend(["<", name]);
         for (attribute, value) in attributes {
             self.html.0.extend([" ", attribute, "=\""]);
@@ -103,7 +103,7 @@ impl<'a> Writer<'a> {
         self.html.0.push('>');
     }
 
-    pub fn open(&mut self, name: &'static str, attributes: &[(&'static str, &str)]) {
+    pub(super) fn open(&mut self, name: &'static str, attributes: &[(&'static str, &str)]) {
         if !name.is_empty() {
             self.tag(name, attributes);
         }
@@ -111,16 +111,16 @@ impl<'a> Writer<'a> {
     }
 
     /// Closes the element most recently opened by [`Self::open`], and any raw HTML left open inside it.
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         let depth = self.open.iter().rposition(|element| element.raw.is_none());
         self.close_to(depth.unwrap_or(0));
     }
 
-    pub fn depth(&self) -> usize {
+    pub(crate) fn depth(&self) -> usize {
         self.open.len()
     }
 
-    pub fn close_to(&mut self, depth: usize) {
+    pub(crate) fn close_to(&mut self, depth: usize) {
         while self.open.len() > depth {
             let depth = self.open.len();
             if let Some(heading) = self.heading.take_if(|heading| heading.depth == depth) {
@@ -133,7 +133,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Calls `open`, which must open exactly one element, and records that element as the raw HTML `tag`.
-    pub fn open_raw(&mut self, tag: &'static str, open: impl FnOnce(&mut Self)) {
+    pub(crate) fn open_raw(&mut self, tag: &'static str, open: impl FnOnce(&mut Self)) {
         if self.open.len() < MAX_DEPTH {
             open(self);
             if let Some(element) = self.open.last_mut() {
@@ -143,21 +143,21 @@ impl<'a> Writer<'a> {
     }
 
     /// Closes an element of raw HTML, unless it began outside the current element of Markdown.
-    pub fn close_raw(&mut self, tag: &str) {
+    pub(crate) fn close_raw(&mut self, tag: &str) {
         let last = self.open.iter().rposition(|element| element.raw.is_none_or(|raw| raw == tag));
         if let Some(depth) = last.filter(|depth| self.open[*depth].raw.is_some()) {
             self.close_to(depth);
         }
     }
 
-    pub fn text(&mut self, text: &str) {
+    pub(super) fn text(&mut self, text: &str) {
         if let Some(heading) = &mut self.heading {
             heading.text.push_str(shortened(text, MAX_LABEL.saturating_sub(heading.text.len())));
         }
         self.coloured("", text);
     }
 
-    pub fn code_block(&mut self, language: &str, text: &str, class: &str) {
+    pub(crate) fn code_block(&mut self, language: &str, text: &str, class: &str) {
         self.open("pre", &[("class", class), ("tabindex", "0")]);
         self.open("code", &[]);
         self.coloured(language, text.trim_end());
@@ -179,7 +179,7 @@ impl<'a> Writer<'a> {
 
     /// Opens a heading. Screen readers expect that no level is skipped, so headings are renumbered, and the document's
     /// `level` appears only in the class.
-    pub fn open_heading(&mut self, level: usize, class: &str) {
+    pub(crate) fn open_heading(&mut self, level: usize, class: &str) {
         if self.heading.is_some() {
             return self.open("", &[]);
         }
@@ -209,7 +209,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Opens an `a` element. If the destination is refused, the link's text is written without a tag.
-    pub fn open_link(&mut self, link: &str) {
+    pub(crate) fn open_link(&mut self, link: &str) {
         match self.location.resolve(link, "file").filter(|_| !self.is_in("a")) {
             Some(Destination::Local(link)) => self.open("a", &[("href", &link)]),
             Some(Destination::Remote(url)) => {
@@ -220,7 +220,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes an image from the repository. An image on another host is not loaded; its description becomes a link.
-    pub fn image(&mut self, source: &str, description: &str, size: &[(&'static str, &str)]) {
+    pub(crate) fn image(&mut self, source: &str, description: &str, size: &[(&'static str, &str)]) {
         let name = source.split(['?', '#']).next().and_then(|path| path.rsplit('/').next());
         let description = match description.trim() {
             "" => name.filter(|name| !name.is_empty()).unwrap_or("image"),
@@ -239,6 +239,6 @@ impl<'a> Writer<'a> {
     }
 }
 
-pub fn shortened(text: &str, bytes: usize) -> &str {
+pub(crate) fn shortened(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes)]
 }
