@@ -64,7 +64,7 @@ pub(crate) struct Version {
 pub struct GrepCaller<'a> {
     /// ripgrep applies the global ignore rules relative to this working directory.
     pub start: &'a Path,
-    /// The caller's [mount table](aeterna_repo_folder::mount_table) differs from the server's if a container or sandbox shows it other files.
+    /// The caller's mount table differs from the server's if a container or sandbox shows it other files.
     pub mounts: Option<&'a str>,
     /// This file has the caller's ignore rules for all repositories.
     pub global_rules: Option<&'a Path>,

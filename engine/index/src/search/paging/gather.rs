@@ -160,8 +160,9 @@ impl Source {
 
 impl Gatherer {
     /// Creates a merger for sources that begin at these places; the default place is the beginning. `page` is the
-    /// number of results wanted, from [`page_of`](crate::search::page_of). The sources must be asked with
-    /// [`SearchRequest::first`](crate::search::SearchRequest::first), so that they pause instead of ending with a page.
+    /// number of results wanted, from [`results_per_page`](crate::search::results_per_page). The sources must be
+    /// asked with [`SearchRequest::first`](crate::search::SearchRequest::first), so that they pause instead of ending
+    /// with a page.
     pub fn new(begin: &[Place], page: usize) -> Self {
         Self {
             sources: begin.iter().copied().map(Source::new).collect(),
