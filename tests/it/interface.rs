@@ -72,6 +72,11 @@ fn a_cluster_exports_all_released_metrics() {
     let git = Git::with_files("app", &[("plan.txt", b"a plan\n")]);
     cluster.add_whole(0, &git.url());
     cluster.uploaded(0);
+    // One of the nodes forwards this to the owner.
+    for node in 0..2 {
+        let synced = cluster.cli(node, &["repo", "sync", &git.url()]);
+        assert_eq!(synced.code, 0, "{synced:?}");
+    }
     // A family is only exported once it has a value, and some get theirs in the background.
     cluster.wait_until("all names of tests/interface/metrics.txt", || {
         let mut names = Names::new();
