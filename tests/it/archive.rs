@@ -366,3 +366,17 @@ fn usage_counts_what_was_searched_and_read() {
     assert_eq!(server.get("/api/v1/repos/owner%2Fshop").json()["pinned"], true);
     assert_eq!(server.cli(&["repo", "unpin", "owner/shop"]).code, 0);
 }
+
+#[test]
+fn a_restore_succeeds_although_the_remote_is_gone() {
+    let server = Server::start();
+    let git = Git::with_files("old", &[("plan.txt", b"the last_copy\n")]);
+    let id = server.add(&git.url())["id"].as_str().unwrap().to_owned();
+    assert_eq!(server.cli(&["repo", "archive", &id, "--wait"]).code, 0);
+    std::fs::remove_dir_all(git.path()).unwrap();
+
+    let restored = server.cli(&["repo", "restore", &id, "--wait"]);
+    assert_eq!(restored.code, 0, "{restored:?}");
+    assert_eq!(server.paths("last_copy"), ["owner/old:plan.txt"]);
+    assert_eq!(server.cli(&["repo", "sync", &id, "--wait"]).code, 2);
+}

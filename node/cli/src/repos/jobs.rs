@@ -19,6 +19,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long `--wait` repeats a poll that is refused with 503, as during a failover.
 const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// What `--wait` counts as success.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Synced,
+    /// The repository is indexed again, even if the fetch after that fails.
+    Restored,
+}
+
 impl RepoCommands {
     pub(super) async fn start_job(
         &self,
@@ -42,9 +50,14 @@ impl RepoCommands {
         let id = before.as_ref().map_or(repository, |before| before.id.as_str());
         let request = self.client.api(Method::POST, &["repos", id, "restore"]);
         let restored = self.client.json(request).await?;
+        if !wait {
+            self.print_result(&restored, false)?;
+            return Ok(Exit::Success);
+        }
         // No job starts if the repository is not archived.
         let before = before.filter(|before| before.history_archive.is_some());
-        self.started(restored, before.as_ref().map(|before| before.updated_at.as_str()), wait).await
+        let updated_at = before.as_ref().map(|before| before.updated_at.as_str());
+        self.wait_for(Goal::Restored, restored, updated_at).await
     }
 
     pub(super) async fn archive(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {
@@ -97,12 +110,22 @@ impl RepoCommands {
 
     pub(super) async fn wait(
         &self,
+        repository: Repository,
+        before: Option<&str>,
+    ) -> Result<Exit, CommandError> {
+        self.wait_for(Goal::Synced, repository, before).await
+    }
+
+    async fn wait_for(
+        &self,
+        goal: Goal,
         mut repository: Repository,
         before: Option<&str>,
     ) -> Result<Exit, CommandError> {
         let mut follower = ProgressDisplay::new();
         let first_job = repository.indexed_at.is_none().then_some(&repository.created_at);
         let since = before.unwrap_or(first_job.unwrap_or(&repository.updated_at)).to_owned();
+        let first_indexed_at = repository.indexed_at.clone();
         let exit = loop {
             match outcome(&repository, before) {
                 Outcome::Working => follower.update(&repository),
@@ -117,7 +140,14 @@ impl RepoCommands {
                 }
                 Outcome::Failed(reason) => {
                     let name = printable(repository.name.as_bytes());
-                    follower.finish(&format!("{name}: failed: {}", printable(reason.as_bytes())));
+                    let reason = printable(reason.as_bytes());
+                    let is_indexed_again =
+                        repository.archive.is_none() && repository.indexed_at > first_indexed_at;
+                    if goal == Goal::Restored && is_indexed_again {
+                        follower.finish(&format!("{name}: restored, but not updated: {reason}"));
+                        break Exit::Success;
+                    }
+                    follower.finish(&format!("{name}: failed: {reason}"));
                     break Exit::Error;
                 }
             }
