@@ -7,6 +7,7 @@ mod holds;
 mod management;
 mod pull_requests;
 mod receivers;
+mod unseen;
 
 use std::time::{Duration, Instant};
 

@@ -30,7 +30,7 @@ impl Scratch {
         &self.shard
     }
 
-    /// Returns false if a search for the query would find nothing. It is much faster than the search.
+    /// Returns false if a search for the query would find nothing, and skip no file. It is much faster than the search.
     ///
     /// # Errors
     /// When the index cannot be read.

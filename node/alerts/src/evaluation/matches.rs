@@ -2,15 +2,20 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
+use std::ops::Range;
 
-use aeterna_index::search::Finding;
+use aeterna_index::search::{Finding, MatchRange, Position};
 use aeterna_node_api::dependencies::{Dependency, Precision};
 use aeterna_repo::catalog::alerts::AlertMatch;
 
 /// Number of characters kept before the first match of a line. Events truncate long lines, which
 /// could otherwise cut off the match.
 const LEADING_CHARS: usize = 150;
+/// In a longer line, as in a minified file, each match is compared by itself, with `CONTEXT_BYTES` on either side.
+const LONG_LINE_BYTES: usize = 2_048;
+const CONTEXT_BYTES: usize = 256;
 
+/// A line, or the part of a long line around one match.
 struct Line {
     number: u32,
     /// The text without surrounding white space, by which lines are compared.
@@ -18,13 +23,49 @@ struct Line {
     shown: String,
 }
 
-/// Cuts off the start of a line, up to shortly before its first match. `offset` is the position of
-/// that match in characters.
-fn shown(line: &str, offset: usize) -> String {
-    match offset.saturating_sub(LEADING_CHARS) {
-        0 => line.trim().to_owned(),
-        skipped => format!("…{}", line.chars().skip(skipped).collect::<String>().trim()),
+impl Line {
+    /// Takes the bytes `part` of a line. It is shown from shortly before the match that starts at `first_match`.
+    fn new(number: u32, line: &str, part: Range<usize>, first_match: usize) -> Self {
+        let leading = line[..first_match].char_indices().rev().take(LEADING_CHARS);
+        let start = leading.last().map_or(0, |(at, _)| at);
+        let before = if start > 0 { "…" } else { "" };
+        let after = if part.end < line.len() { "…" } else { "" };
+        let shown = format!("{before}{}{after}", line[start..part.end].trim());
+        Self { number, text: line[part].trim().to_owned(), shown }
     }
+}
+
+/// Returns a short line as a whole, and a long one as one part for each match. `matches` are ranges of bytes.
+fn split(number: u32, line: &str, matches: &[Range<usize>]) -> Vec<Line> {
+    if line.len() <= LONG_LINE_BYTES || matches.is_empty() {
+        let first_match = matches.first().map_or(0, |first| first.start);
+        return vec![Line::new(number, line, 0..line.len(), first_match)];
+    }
+    let around = |found: &Range<usize>| {
+        let start = line.floor_char_boundary(found.start.saturating_sub(CONTEXT_BYTES));
+        let end = line.floor_char_boundary(found.end + CONTEXT_BYTES);
+        Line::new(number, line, start..end, found.start)
+    };
+    matches.iter().map(around).collect()
+}
+
+/// Returns the bytes of the matches that start in a line, in one pass over it.
+fn matches_in(number: u32, line: &str, ranges: &[MatchRange]) -> Vec<Range<usize>> {
+    let mut characters = line.char_indices().zip(1_u32..).peekable();
+    let mut offset_of = |position: Position| {
+        if position.line > number {
+            return line.len();
+        }
+        while characters.next_if(|(_, column)| *column < position.column).is_some() {}
+        characters.peek().map_or(line.len(), |((offset, _), _)| *offset)
+    };
+    let first = ranges.partition_point(|range| range.start.line < number);
+    let mut matches = Vec::new();
+    for range in ranges[first..].iter().take_while(|range| range.start.line == number) {
+        let start = offset_of(range.start);
+        matches.push(start..offset_of(range.end).max(start));
+    }
+    matches
 }
 
 /// Dependencies are compared by package and version, because the version is often on another line or in another file.
@@ -45,15 +86,7 @@ fn lines(found: &Finding) -> Vec<Line> {
             None => String::from_utf8_lossy(&chunk.content),
         };
         for (number, line) in (chunk.start.line..).zip(content.lines()) {
-            let first = chunk.ranges.partition_point(|range| range.start.line < number);
-            let first = chunk.ranges.get(first).filter(|range| range.start.line == number);
-            let start = if number == chunk.start.line { chunk.start.column } else { 1 };
-            let offset = first.map_or(0, |range| range.start.column.saturating_sub(start));
-            lines.push(Line {
-                number,
-                text: line.trim().to_owned(),
-                shown: shown(line, offset as usize),
-            });
+            lines.extend(split(number, line, &matches_in(number, line, &chunk.ranges)));
         }
     }
     lines
@@ -162,10 +195,18 @@ pub(super) fn in_history(results: &[Finding]) -> Vec<AlertMatch> {
         };
         let before = matches.len();
         for line in change.hunks.iter().flat_map(|hunk| &hunk.lines) {
-            let Some((start, _)) = line.ranges.first() else { continue };
-            let offset = line.text.char_indices().take_while(|(at, _)| at < start).count();
-            let (text, removed) = (shown(&line.text, offset), !line.is_added);
-            matches.push(AlertMatch { line: Some(line.line), text, removed, ..whole.clone() });
+            if line.ranges.is_empty() {
+                continue;
+            }
+            let ranges: Vec<_> = line.ranges.iter().map(|(start, end)| *start..*end).collect();
+            for part in split(line.line, &line.text, &ranges) {
+                matches.push(AlertMatch {
+                    line: Some(part.number),
+                    text: part.shown,
+                    removed: !line.is_added,
+                    ..whole.clone()
+                });
+            }
         }
         if matches.len() == before {
             matches.push(whole);

@@ -4,7 +4,7 @@
 //! the remaining alerts.
 //!
 //! An alert is searched only after its owner's permissions were read from the catalog. If a limit, unknown owners or a file
-//! that cannot be parsed cut the evaluation of a push, each alert concerned gets an event that says so.
+//! that is not indexed or parsed cut the evaluation of a push, each alert concerned gets an event that says so.
 //!
 //! Both versions of a changed pull request are compared with their own merge bases, and the difference between the two
 //! results is new.
@@ -42,6 +42,8 @@ const MAX_RESULTS: usize = 100_000;
 const SEARCH_TIME: Duration = Duration::from_secs(20);
 const LATE_SEARCH_TIME: Duration = Duration::from_millis(500);
 const PUSH_TIME: Duration = Duration::from_secs(60);
+/// More than a push may have, so that no line of a result is cut.
+const LINE_BYTES: usize = 1 << 30;
 /// Seconds by which the clock of a forge may be behind.
 const CLOCK_TOLERANCE: i64 = 300;
 
@@ -51,6 +53,8 @@ const OWNERS_UNKNOWN: &str =
     "The owners of the changed files are not known, because `CODEOWNERS` is too large.";
 const NOT_PARSED: &str =
     "Some changed files that may match could not be parsed; `lang:` or `-path:` leaves them out.";
+const NOT_INDEXED: &str = "Some changes that may match were not searched, because they are too large or cannot be read; \
+    a search for the query names them, and `-path:` leaves them out.";
 const MANIFEST_UNREAD: &str = "Some changed files may have the package in a version that could not be read; \
     a search for the query names them.";
 
@@ -333,6 +337,9 @@ impl Changes {
         let Some(added) = self.added(watch) else { return Ok(Vec::new()) };
         cut.clone_from(&added.cut);
         let new = self.search(&added.index, watch, cut)?;
+        if lacks_files(&new) {
+            cut.get_or_insert_with(|| NOT_INDEXED.to_owned());
+        }
         // A manifest that cannot be read is reported only by the pushes that change it.
         if let Some(changed) = self.files.as_ref().filter(|_| has_unread_manifests(&new))
             && has_unread_manifests(&self.search(&changed.index, watch, cut)?)
@@ -436,6 +443,7 @@ impl Changes {
             },
             matches: MAX_RESULTS as u64,
             ranges_per_document: MAX_RESULTS,
+            line_bytes: LINE_BYTES,
             ..Limits::default()
         };
         // No permission filter is needed: the index holds one repository, which the alert's owner may see.
@@ -449,11 +457,16 @@ impl Changes {
     }
 }
 
+fn lacks_files(answer: &SearchOutcome) -> bool {
+    let mut gaps = answer.skipped.iter();
+    gaps.any(|gap| matches!(gap.reason, GapReason::FileNotIndexed | GapReason::TextElsewhere))
+}
+
 fn has_unread_manifests(answer: &SearchOutcome) -> bool {
     answer.skipped.iter().any(|gap| gap.reason == GapReason::ManifestUnread)
 }
 
-/// Returns the sentence with which an event reports a gap. Files that no search covers, such as very large ones, get none.
+/// Returns the sentence with which an event reports a gap. Files that are not indexed matter only after the push.
 fn explain(gap: &Gap) -> Option<&'static str> {
     let is_unparsed = |item: &GapItem| matches!(item, GapItem::Unparsed { .. });
     match gap.reason {

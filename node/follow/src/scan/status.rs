@@ -110,8 +110,13 @@ impl Scan<'_> {
         let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
-        let ListedRepository { id, name, url, fork, archived, pushed, clone_urls, .. } = listed;
-        let pushed = settled(pushed, OffsetDateTime::now_utc());
+        let ListedRepository { id, name, url, fork, archived, pushed, empty, clone_urls, .. } =
+            listed;
+        let pushed = if empty {
+            ForgeRepository::NEVER_PUSHED.to_owned()
+        } else {
+            settled(pushed, OffsetDateTime::now_utc())
+        };
         let now = ForgeRepository {
             forge_id: id,
             name,

@@ -41,6 +41,9 @@ row! {
 }
 
 impl ForgeRepository {
+    /// The push marker of a repository without commits.
+    pub const NEVER_PUSHED: &str = "never";
+
     /// Compares two descriptions, ignoring the push marker and the lists of readers.
     pub fn is_described_by(&self, now: &Self) -> bool {
         let Self { pushed, readers, issue_readers, .. } = self.clone();

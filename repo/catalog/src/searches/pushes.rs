@@ -95,7 +95,8 @@ pub(crate) fn changes<'a>(
 
 impl Transaction<'_> {
     /// Compares a repository's indexed revisions with those recorded by the previous call, and queues a push for each
-    /// change if the tenant has an active alert. The first call only records the revisions.
+    /// change if the tenant has an active alert. The first call only records the revisions, unless the repository is new
+    /// on its forge.
     ///
     /// If `is_fetched` is false, nothing is queued and the recorded revisions are kept, because a restored mirror may be
     /// older than the commits that alerts have already evaluated.
@@ -132,11 +133,15 @@ impl Transaction<'_> {
             (Some(before), Some(former)) if !is_fetched => (before.clone(), former.clone()),
             _ => (unindexed.added_to(indexed, before.as_ref()), branches),
         };
-        let is_same_selection = former_branches.as_ref() == Some(&branches);
-        let pushes = before.as_ref().filter(|_| may_queue).map(|before| {
-            changes((before, &revisions), default_branch.as_deref(), is_same_selection)
-        });
-        for (revision, base, commit, is_new) in pushes.unwrap_or_default() {
+        let is_same_selection = former_branches.is_none_or(|former| former == branches);
+        let is_pushed = may_queue && (before.is_some() || self.is_new_on_forge(id).await?);
+        let before = before.unwrap_or_default();
+        let pushes = if is_pushed {
+            changes((&before, &revisions), default_branch.as_deref(), is_same_selection)
+        } else {
+            Vec::new()
+        };
+        for (revision, base, commit, is_new) in pushes {
             let sql = "UPDATE codesearch_pushes SET commit_id = $3, indexed_at = $4 \
                  WHERE repository_id = $1 AND number = \
                  (SELECT MAX(number) FROM codesearch_pushes \
@@ -160,6 +165,15 @@ impl Transaction<'_> {
              revisions = excluded.revisions, branches = excluded.branches, \
              indexed_at = excluded.indexed_at";
         self.execute(action, sql, &[&id, &json(&revisions), &branches, &indexed_at]).await.map(drop)
+    }
+
+    /// Returns whether a repository appeared after the first listing of each connection that has it.
+    async fn is_new_on_forge(&mut self, id: Uuid) -> Result<bool, CatalogError> {
+        let sql = "SELECT COUNT(*), COUNT(CASE WHEN is_new_on_forge THEN 1 END) FROM codesearch_connected \
+             WHERE repository_id = $1";
+        let (entries, new): (u64, u64) =
+            self.one("reading whether a repository is new", sql, &[&id]).await?;
+        Ok(entries > 0 && new == entries)
     }
 }
 

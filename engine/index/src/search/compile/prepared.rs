@@ -74,12 +74,13 @@ impl PreparedQuery {
         may_match(&self.compiled, (repository, texts))
     }
 
-    /// Returns false if filters and trigrams rule out every document. It reads no content.
+    /// Returns false if filters and trigrams rule out every document, including those without indexed text. It reads no content.
     pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchFailure> {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         for loaded in &snapshot.segments {
             let outline = loaded.segment.paged_view()?.outline;
-            if !self.compiled.dependencies && !screen::may_match(&self.compiled, loaded, outline) {
+            let may_have_gaps = self.compiled.dependencies || outline.lacks_text;
+            if !may_have_gaps && !screen::may_match(&self.compiled, loaded, outline) {
                 continue;
             }
             let pace = Pace::alone(&budget);
@@ -87,6 +88,9 @@ impl PreparedQuery {
                 complete(candidates(&self.compiled, snapshot, loaded, None, &Visible::All, pace))?;
             let has_unread = found.manifests.lock().has_unread();
             if has_unread
+                || !found.omitted.is_empty()
+                || !found.unsearched.iter().all(|(_, changes)| changes.is_empty())
+                || found.left_out.has_selected()
                 || budget.has_run_out()
                 || !complete(found.read_lists(&self.compiled))?.may.is_empty()
             {

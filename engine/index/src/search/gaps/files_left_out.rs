@@ -41,6 +41,13 @@ pub(crate) struct FilesLeftOut {
     unknown_changes: Vec<u32>,
 }
 
+impl FilesLeftOut {
+    /// Returns whether `path:` selects a submodule or a file in Git LFS.
+    pub(crate) fn has_selected(&self) -> bool {
+        !self.submodules.is_empty() || !self.pointers.is_empty()
+    }
+}
+
 impl Finder<'_, '_> {
     /// `allowed` has the visible documents, and `left` those of them that pass the filters.
     pub(crate) fn files_left_out(

@@ -1,0 +1,3 @@
+-- Whether the entry appeared, or got its first commit, after the connection's first listing. Alerts then treat its first
+-- indexing as a push.
+ALTER TABLE codesearch_connected ADD COLUMN is_new_on_forge BOOLEAN NOT NULL DEFAULT FALSE;
