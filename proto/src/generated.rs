@@ -124,6 +124,49 @@ pub struct SearchRequest {
     /// The principal who searches: the first node's `Caller` as JSON. Empty from versions without access control.
     #[prost(bytes = "bytes", tag = "20")]
     pub caller: ::prost::bytes::Bytes,
+    /// Absent from 0.6.0, which sends the options as metadata.
+    #[prost(message, optional, tag = "21")]
+    pub options: ::core::option::Option<SearchOptions>,
+}
+/// Options of a search. The callee uses its default for an absent limit.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SearchOptions {
+    /// Maximum number of matches in one result.
+    #[prost(uint64, optional, tag = "1")]
+    pub ranges_per_file: ::core::option::Option<u64>,
+    /// Maximum length of a line that is returned whole.
+    #[prost(uint64, optional, tag = "2")]
+    pub line_bytes: ::core::option::Option<u64>,
+    /// Maximum number of content bytes that the callee reads.
+    #[prost(uint64, optional, tag = "3")]
+    pub max_bytes: ::core::option::Option<u64>,
+    /// The number of a caller who has not signed in, which `SearchRequest.caller` does not determine.
+    #[prost(uint64, optional, tag = "4")]
+    pub caller_number: ::core::option::Option<u64>,
+    /// The name of the method, in a search that only counts.
+    #[prost(string, optional, tag = "5")]
+    pub count_method: ::core::option::Option<::prost::alloc::string::String>,
+    /// The encoded position, in a search in file order.
+    #[prost(bytes = "bytes", optional, tag = "6")]
+    pub after_file: ::core::option::Option<::prost::bytes::Bytes>,
+    /// Whether results may be frames of the lines format.
+    #[prost(bool, tag = "7")]
+    pub lines: bool,
+    /// Whether a search of the history returns its oldest results first.
+    #[prost(bool, tag = "8")]
+    pub oldest_first: bool,
+    /// Whether definitions with similar names match too.
+    #[prost(bool, tag = "9")]
+    pub similar_names: bool,
+    /// Whether the callee ends the search if a `path:` leads into a submodule.
+    #[prost(bool, tag = "10")]
+    pub detect_submodules: bool,
+    /// Whether a replica leaves the copies that are behind to their owners.
+    #[prost(bool, tag = "11")]
+    pub may_decline: bool,
+    /// Whether the search is incidental to the caller's own request.
+    #[prost(bool, tag = "12")]
+    pub incidental: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ResumeRequest {

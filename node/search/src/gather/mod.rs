@@ -13,6 +13,7 @@ mod inbox;
 mod load;
 mod part;
 mod plan;
+mod previous_release;
 mod remote;
 pub(crate) mod scope;
 mod serve;

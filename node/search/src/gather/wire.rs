@@ -18,44 +18,19 @@ use aeterna_node_service::cluster::reason_of;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::current;
 use aeterna_proto::{self as proto, search_part};
-use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue, MetadataMap};
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 use uuid::Uuid;
 
+use super::previous_release;
 use super::shards::UnservedShard;
 use super::{Begin, GatherFailure, NodeFailure, NodeMessage, ShardEpochs};
 
 /// Error text for a node that would ignore the caller's permissions.
 const WITHOUT_ACCESS: &str =
     "it has no access control; upgrade it, or give it the settings of this node";
-/// Metadata of a search call with the maximum number of matches per result.
-const RANGES_METADATA: &str = "aeterna-ranges-per-file";
-/// Metadata of a search call with the maximum length of a line that is returned whole.
-const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
-/// Metadata of a search call whose results may be frames of the lines format.
-const LINES_METADATA: &str = "aeterna-lines";
-/// Metadata of a search call that only counts, with the name of the method.
-const COUNT_METADATA: &str = "aeterna-count";
-/// Metadata of a search call in file order, with the encoded position.
-const AFTER_METADATA: &str = "aeterna-after-bin";
-/// Metadata of a search call in which a replica leaves the copies that are behind to their owners.
-const DECLINE_METADATA: &str = "aeterna-may-decline";
-/// Metadata of a search call with [`SubmoduleStep::Detect`].
-const DETECT_METADATA: &str = "aeterna-detect-submodules";
-/// Metadata of a search call with the maximum number of content bytes that the node reads.
-const BYTES_METADATA: &str = "aeterna-max-bytes";
-/// Metadata of a search call with the number of a caller who has not signed in, which the encoded caller does not
-/// determine.
-const CALLER_METADATA: &str = "aeterna-caller";
-/// Metadata of a search of the history whose oldest results come first.
-const OLDEST_METADATA: &str = "aeterna-oldest-first";
-/// Metadata of a search call with [`SearchRequest::similar_names`].
-const SIMILAR_METADATA: &str = "aeterna-similar-names";
-/// Metadata of a search call with [`Flag::Incidental`].
-const INCIDENTAL_METADATA: &str = "aeterna-incidental";
 
-/// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
-/// extensions is one of the service `Submodules`.
+/// A call that has a [`proto::SubmoduleScope`] among its extensions is one of the service `Submodules`.
 pub(super) fn encode_request(
     caller: &Actor,
     request: &Request,
@@ -64,6 +39,8 @@ pub(super) fn encode_request(
 ) -> tonic::Request<proto::SearchRequest> {
     let deadline = request.limits.deadline.min(left);
     let ids = current();
+    let options = encode_options(caller, request);
+    let headers = previous_release::write_headers(&options);
     let mut call = tonic::Request::new(proto::SearchRequest {
         request_id: ids.request,
         trace_id: ids.trace,
@@ -85,39 +62,38 @@ pub(super) fn encode_request(
         max_matches: request.limits.matches,
         first: request.first.unwrap_or_default() as u64,
         search: Uuid::new_v4().as_u64_pair().1,
+        options: Some(options),
     });
+    *call.metadata_mut() = headers;
     if let Some(scope) = request.submodules().filter(|scope| scope.step != SubmoduleStep::Detect) {
         call.extensions_mut().insert(proto::SubmoduleScope { json: json(&**scope).into() });
-    } else if request.submodules().is_some() {
-        call.metadata_mut().insert(DETECT_METADATA, 1_u64.into());
-    }
-    let metadata = call.metadata_mut();
-    metadata.insert(RANGES_METADATA, (request.limits.ranges_per_document as u64).into());
-    metadata.insert(LINE_BYTES_METADATA, (request.limits.line_bytes as u64).into());
-    if request.limits.bytes != Limits::default().bytes {
-        metadata.insert(BYTES_METADATA, request.limits.bytes.into());
-    }
-    if matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Visitor) {
-        metadata.insert(CALLER_METADATA, request.caller.into());
-    }
-    for (name, is_set) in [
-        (LINES_METADATA, request.output() == Output::Lines),
-        (OLDEST_METADATA, request.query().is_oldest_first()),
-        (DECLINE_METADATA, request.has(Flag::MayDecline)),
-        (SIMILAR_METADATA, request.similar_names),
-        (INCIDENTAL_METADATA, request.has(Flag::Incidental)),
-    ] {
-        if is_set {
-            metadata.insert(name, 1_u64.into());
-        }
-    }
-    if let Output::Counts(method) = request.output() {
-        metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
-    }
-    if let Some(after) = request.file_order() {
-        metadata.insert_bin(AFTER_METADATA, BinaryMetadataValue::from_bytes(&after.encode()));
     }
     call
+}
+
+fn encode_options(caller: &Actor, request: &Request) -> proto::SearchOptions {
+    let limits = &request.limits;
+    let is_anonymous = matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Visitor);
+    let count_method = match request.output() {
+        Output::Counts(method) => Some(method.as_str().to_owned()),
+        _ => None,
+    };
+    proto::SearchOptions {
+        ranges_per_file: Some(limits.ranges_per_document as u64),
+        line_bytes: Some(limits.line_bytes as u64),
+        max_bytes: (limits.bytes != Limits::default().bytes).then_some(limits.bytes),
+        caller_number: is_anonymous.then_some(request.caller),
+        count_method,
+        after_file: request.file_order().map(|after| after.encode().into()),
+        lines: request.output() == Output::Lines,
+        oldest_first: request.query().is_oldest_first(),
+        similar_names: request.similar_names,
+        detect_submodules: request
+            .submodules()
+            .is_some_and(|scope| scope.step == SubmoduleStep::Detect),
+        may_decline: request.has(Flag::MayDecline),
+        incidental: request.has(Flag::Incidental),
+    }
 }
 
 pub(super) fn decode_request(
@@ -127,28 +103,30 @@ pub(super) fn decode_request(
     submodules: Option<&proto::SubmoduleScope>,
     message: proto::SearchRequest,
 ) -> Result<Request, Status> {
+    let options = match message.options {
+        Some(options) => options,
+        None => previous_release::read_headers(metadata)?,
+    };
     let detect = SubmoduleScope { step: SubmoduleStep::Detect, mounts: Vec::new() };
-    let mut scope = metadata.contains_key(DETECT_METADATA).then_some(detect);
+    let mut scope = options.detect_submodules.then_some(detect);
     if let Some(sent) = submodules {
         let read = serde_json::from_slice(&sent.json);
         scope = Some(read.map_err(|_| Status::invalid_argument("the submodules are malformed"))?);
     }
-    let text = |name: &'static str| metadata.get(name)?.to_str().ok();
-    let number = |name: &'static str| text(name)?.parse::<u32>().ok();
-    let large_number = |name: &'static str| text(name)?.parse::<u64>().ok();
-    let ranges = number(RANGES_METADATA).map(|most| most.min(MAX_RANGES_PER_FILE) as usize);
-    let line_bytes = number(LINE_BYTES_METADATA).map(|most| most.clamp(1, MAX_LINE_BYTES) as usize);
-    let takes_lines = metadata.contains_key(LINES_METADATA);
-    let method = text(COUNT_METADATA).and_then(CountMethod::from_name);
-    let after = metadata.get_bin(AFTER_METADATA).map(|after| {
-        let after = after.to_bytes().ok().and_then(|bytes| FilePosition::decode(&bytes));
-        after.ok_or_else(|| Status::invalid_argument("the position is malformed"))
+    let ranges =
+        options.ranges_per_file.map(|most| most.min(u64::from(MAX_RANGES_PER_FILE)) as usize);
+    let line_bytes =
+        options.line_bytes.map(|most| most.clamp(1, u64::from(MAX_LINE_BYTES)) as usize);
+    let method = options.count_method.as_deref().and_then(CountMethod::from_name);
+    let after = options.after_file.as_deref().map(|after| {
+        FilePosition::decode(after)
+            .ok_or_else(|| Status::invalid_argument("the position is malformed"))
     });
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let longest = Duration::from_secs(config.max_search_timeout_seconds);
     let mut engine = SearchRequest {
         // The calling node has applied its limits, but this node's limits may be lower.
-        page_size: size(message.page_size.min(max_page_size(config, takes_lines))),
+        page_size: size(message.page_size.min(max_page_size(config, options.lines))),
         context_lines: size(message.context_lines.min(config.max_context_lines)),
         chunks: message.chunks,
         facets: message.facets,
@@ -157,9 +135,9 @@ pub(super) fn decode_request(
         explain: message.explain,
         cursor: (!message.cursor.is_empty()).then_some(message.cursor),
         share: message.share.max(1),
-        similar_names: metadata.contains_key(SIMILAR_METADATA),
+        similar_names: options.similar_names,
         first: (message.first > 0).then(|| size(message.first)),
-        caller: large_number(CALLER_METADATA).unwrap_or_else(|| number_of(caller)),
+        caller: options.caller_number.unwrap_or_else(|| number_of(caller)),
         limits: Limits {
             deadline: Duration::from_millis(message.deadline_ms).min(longest),
             documents: size(message.max_results.min(config.max_results)),
@@ -167,21 +145,21 @@ pub(super) fn decode_request(
             matches: message.max_matches,
             ranges_per_document: ranges.unwrap_or(Limits::default().ranges_per_document),
             line_bytes: line_bytes.unwrap_or(Limits::default().line_bytes),
-            bytes: large_number(BYTES_METADATA).unwrap_or(Limits::default().bytes),
+            bytes: options.max_bytes.unwrap_or(Limits::default().bytes),
         },
         // `part::start` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     };
-    engine.query = engine.query.with_oldest_first(metadata.contains_key(OLDEST_METADATA));
+    engine.query = engine.query.with_oldest_first(options.oldest_first);
     let mut request = Request::from(engine);
     if let Some(SubmoduleScope { step, mounts }) = scope {
         request = request.with_submodules(step, mounts);
     }
     Ok(request
-        .with_output(Output::new(takes_lines, method))
+        .with_output(Output::new(options.lines, method))
         .with_file_order(after.transpose()?)
-        .with(Flag::Incidental, metadata.contains_key(INCIDENTAL_METADATA))
-        .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
+        .with(Flag::Incidental, options.incidental)
+        .with(Flag::MayDecline, options.may_decline))
 }
 
 /// Converts a problem to a gRPC status, from which the calling node decodes it again.

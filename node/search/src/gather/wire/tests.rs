@@ -35,14 +35,14 @@ fn request(options: Options) -> Request {
 fn received(request: &Request) -> Request {
     let call = encode_request(&Actor::local(), request, &ShardEpochs::new(), Duration::MAX);
     let message = proto::SearchRequest::decode(&call.get_ref().encode_to_vec()[..]).unwrap();
-    decode_request(
-        &Config::default(),
-        &Actor::local(),
-        call.metadata(),
-        call.extensions().get(),
-        message,
-    )
-    .unwrap()
+    let decode = |headers: &MetadataMap, message: proto::SearchRequest| {
+        let scope = call.extensions().get();
+        decode_request(&Config::default(), &Actor::local(), headers, scope, message).unwrap()
+    };
+    let from_fields = decode(&MetadataMap::new(), message.clone());
+    let from_headers = decode(call.metadata(), proto::SearchRequest { options: None, ..message });
+    assert_eq!(format!("{from_headers:?}"), format!("{from_fields:?}"));
+    from_fields
 }
 
 proptest! {
@@ -65,12 +65,11 @@ proptest! {
 }
 
 #[test]
-fn a_call_of_an_earlier_release_counts_for_its_caller_and_has_the_usual_limit_of_bytes() {
+fn a_call_without_options_counts_for_its_caller_and_has_the_usual_limit_of_bytes() {
     let ann = Actor::new("acme", "ann", SignInMethod::OpenId);
     let call = encode_request(&ann, &request([2; 19]), &ShardEpochs::new(), Duration::MAX);
-    let got =
-        decode_request(&Config::default(), &ann, &MetadataMap::new(), None, call.into_inner())
-            .unwrap();
+    let message = proto::SearchRequest { options: None, ..call.into_inner() };
+    let got = decode_request(&Config::default(), &ann, &MetadataMap::new(), None, message).unwrap();
     assert_eq!((got.caller, got.limits.bytes), (number_of(&ann), Limits::default().bytes));
 }
 
