@@ -23,6 +23,8 @@ const STUCK_FILE: &str = "stuck";
 /// Time after which files are searched without the server's answer, usually and while the server is stuck.
 const SELECT_TIMEOUT: Duration = Duration::from_secs(2);
 const STUCK_TIMEOUT: Duration = Duration::from_millis(30);
+/// The same for an answer that waits for the stamps of all files, which may have to be read from disk.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_REPLY_BYTES: u64 = 256 << 20;
 /// The bit of a folder's mode that marks it as shared, like `/tmp`.
 const STICKY: u32 = 0o1000;
@@ -146,6 +148,12 @@ impl Home {
             let _ = File::create(stuck);
         }
         selected
+    }
+
+    /// Repeats a request that the server has just answered, now without trusting the watcher.
+    pub fn select_again(&self, select: Select) -> Result<Selected, ControlError> {
+        let select = Select { trusts_watcher: false, ..select };
+        self.exchange(&Call::Select(&select), COMPARISON_TIMEOUT, |_| {})
     }
 
     /// Lets commands wait for the server again if it has answered in time. The server calls this, because the command

@@ -25,6 +25,8 @@ pub struct Select {
     pub suffixes: Vec<String>,
     /// Asks for the names of all files of one directory, instead of for those that may match.
     pub lists_files: bool,
+    /// Asks for an answer at once, without comparing the stamps of watched files.
+    pub trusts_watcher: bool,
 }
 
 /// The answer to a [`Select`].
@@ -36,6 +38,8 @@ pub struct Selected {
     /// With [`Select::lists_files`], the files that a ripgrep without flags prints. The candidates are then the entries
     /// whose files are not known.
     pub listed: Vec<Listed>,
+    /// Whether the candidates may lack files because of [`Select::trusts_watcher`].
+    pub is_watched: bool,
 }
 
 impl Selected {

@@ -44,7 +44,8 @@ const fn value(
 }
 
 /// The flags that ripgrep does not have.
-pub(crate) const OWN_FLAGS: [&str; 2] = ["--no-index", "--index"];
+pub(crate) const OWN_FLAGS: [&str; 4] =
+    ["--no-index", "--index", "--trust-watcher", "--no-trust-watcher"];
 
 /// The flags by heading.
 pub(crate) const FLAGS: [(&str, &[Flag]); 5] = [
@@ -217,6 +218,8 @@ const OUTPUT: &[Flag] = &[
 #[rustfmt::skip]
 const OTHER: &[Flag] = &[
     switch("--no-index !--index", "Read every file, and start no server", |o, on| o.no_index = on),
+    switch("--trust-watcher !--no-trust-watcher", "End sooner, but miss writes through a memory map or a new hard link",
+        |o, on| o.trusts_watcher = on),
     switch("--debug", "Say why files are skipped, and how the index was used", |o, _| o.log_level = Some(log::Level::Debug)),
     switch("--trace", "Like --debug, with details of each search", |o, _| o.log_level = Some(log::Level::Trace)),
     switch("--no-config", "Do not read flags from the file in RIPGREP_CONFIG_PATH", |o, _| o.no_config = true),

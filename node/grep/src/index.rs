@@ -15,6 +15,7 @@ use aeterna_node_control::{
 };
 use ignore::gitignore::gitconfig_excludes_path;
 
+use crate::comparison::Comparison;
 use crate::options::{Decoding, Options, Output};
 use crate::visits::Visits;
 use crate::walk::{STANDARD_INPUT, Walk};
@@ -36,6 +37,8 @@ pub(crate) struct Answer {
     /// are absolute, without symbolic links.
     pub unindexed: Vec<PathBuf>,
     pub has_server: bool,
+    /// Present if the visits may lack files whose change the watcher has missed.
+    pub comparison: Option<Comparison>,
 }
 
 impl Walk<'_> {
@@ -59,7 +62,7 @@ impl Walk<'_> {
         if self.options.search_zip {
             select.suffixes = COMPRESSED.map(str::to_owned).into();
         }
-        let answer = self.ask(&typed, &select, "index");
+        let answer = self.ask(&typed, select, "index");
         match answer.has_server && answer.visits.is_none() && can_list() {
             // The server still learns of a folder whose files it lists, but whose index it lacks.
             true => Answer { unindexed: answer.unindexed, ..self.list("list of files") },
@@ -90,7 +93,7 @@ impl Walk<'_> {
         match self.request() {
             Ok((typed, mut select)) => {
                 select.lists_files = true;
-                self.ask(&typed, &select, source)
+                self.ask(&typed, select, source)
             }
             Err(reason) => self.unused(reason),
         }
@@ -119,15 +122,16 @@ impl Walk<'_> {
             global_rules: gitconfig_excludes_path(),
             wants_excluded: self.widens() || self.has_selection(),
             mounts: mounts.map(|table| String::from_utf8_lossy(&table).into_owned()),
+            trusts_watcher: true,
             ..Select::default()
         };
         Ok((typed, select))
     }
 
     /// `source` names the server's knowledge in the messages of `--debug`.
-    fn ask(&self, typed: &[&PathBuf], select: &Select, source: &str) -> Answer {
+    fn ask(&self, typed: &[&PathBuf], select: Select, source: &str) -> Answer {
         let paths = select.directories.iter().map(|directory| directory.path.clone());
-        let Selected { places, listed } = match Home::of_user().select(select) {
+        let Selected { places, listed, is_watched } = match Home::of_user().select(&select) {
             Ok(selected) if selected.places.len() == typed.len() => selected,
             Ok(_) => return self.unused("the server has answered for other folders"),
             Err(error) => {
@@ -152,7 +156,12 @@ impl Walk<'_> {
             visits.narrow(self, directory, &places);
         }
         let visits = (unindexed.len() < typed.len()).then(|| Arc::new(visits));
-        Answer { visits, listed, unindexed, has_server: true }
+        let mut comparison = None;
+        if is_watched && !self.options.trusts_watcher {
+            let directories = typed.iter().copied().cloned().collect();
+            comparison = Some(Comparison::start(directories, select));
+        }
+        Answer { visits, listed, unindexed, has_server: true, comparison }
     }
 
     fn unused(&self, reason: &str) -> Answer {

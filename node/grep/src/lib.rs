@@ -8,6 +8,8 @@
 //! files of the `walk`. Where all files are needed, the server's `listing` takes the place of most of the walk. A command
 //! with an unknown flag goes to an installed `ripgrep`.
 //!
+//! The server's first answer trusts its watcher. A second walk searches the files that the `comparison` adds to it.
+//!
 //! # Example
 //!
 //! ```
@@ -19,6 +21,7 @@
 #[macro_use]
 extern crate aeterna_node_system;
 
+mod comparison;
 mod flags;
 mod help;
 mod index;

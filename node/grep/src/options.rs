@@ -134,6 +134,7 @@ pub(crate) struct Options {
     pub log_level: Option<log::Level>,
     pub no_config: bool,
     pub no_index: bool,
+    pub trusts_watcher: bool,
     pub no_messages: bool,
     pub no_ignore_messages: bool,
 

@@ -11,6 +11,7 @@ use grep_printer::Stats;
 use ignore::{WalkBuilder, WalkState};
 use parking_lot::Mutex;
 
+use crate::comparison::Comparison;
 use crate::flags::text;
 use crate::index::Answer;
 use crate::listing::Files;
@@ -117,6 +118,8 @@ fn patterns(options: &mut Options) -> Result<(Vec<String>, bool), String> {
 #[derive(Default)]
 struct Outcome {
     has_match: AtomicBool,
+    /// Whether no further file can change the output or the exit status.
+    is_final: AtomicBool,
     /// Number of files that were searched or listed.
     files: AtomicUsize,
     stats: Mutex<Stats>,
@@ -141,6 +144,23 @@ impl Run<'_> {
             });
         }
         builder
+    }
+
+    /// Waits for the comparison, and returns a walk of the entries that it adds to the first answer, if there are any.
+    fn late_builder(&self, answer: &Answer, comparison: Comparison) -> Option<WalkBuilder> {
+        let first = Arc::clone(answer.visits.as_ref()?);
+        let second = comparison.finish(self.walk);
+        if first.covers_all_of(&second) {
+            return None;
+        }
+        let mut paths = self.walk.paths.clone();
+        paths.retain(|path| !first.covers(path));
+        // The first walk has reported the errors.
+        let (mut builder, _) = self.walk.builder_for(&paths);
+        builder.filter_entry(move |entry| {
+            second.includes(entry.path()) && !first.covers(entry.path())
+        });
+        Some(builder)
     }
 
     /// Returns the files that the server has listed in place of the walk, by directory.
@@ -233,7 +253,12 @@ impl Run<'_> {
         let matcher = Compiled::new(options, patterns)?;
         let alternatives = matcher.alternatives(options, patterns);
         let mut search = Search::new(walk, matcher, format.has_line_numbers)?;
-        let answer = walk.ask_for_matches(alternatives);
+        let mut answer = walk.ask_for_matches(alternatives);
+        // One thread prints the files in order, so it must know all of them first.
+        if let Some(comparison) = answer.comparison.take_if(|_| walk.threads() == 1) {
+            answer.visits = Some(Arc::new(comparison.finish(walk)));
+        }
+        let comparison = answer.comparison.take();
         let (builder, scan_started) = (self.builder(&answer), Instant::now());
         let print_stats = |out: &mut dyn Write| match options.has_stats() {
             true => format.stats(&outcome.stats.lock(), started.elapsed(), out),
@@ -261,6 +286,14 @@ impl Run<'_> {
             if answer.listed.is_empty() || self.share(listed, new_worker) {
                 self.walk_in_parallel(&builder, new_worker);
             }
+            // The last flush reports a failure of this one.
+            if let Some(comparison) = comparison
+                && !outcome.is_final.load(Ordering::Relaxed)
+                && output.flush().is_ok()
+                && let Some(late) = self.late_builder(&answer, comparison)
+            {
+                self.walk_in_parallel(&late, new_worker);
+            }
             let mut rest = output.buffer();
             print_stats(&mut rest).and_then(|()| output.print(&rest)).and_then(|()| output.flush())
         };
@@ -279,7 +312,7 @@ impl Run<'_> {
     /// Records the result of a file, and returns whether the search goes on.
     fn record(&self, target: &Target, found: io::Result<Found>) -> bool {
         self.outcome.files.fetch_add(1, Ordering::Relaxed);
-        match found {
+        let goes_on = match found {
             Ok(Found { has_match, stats }) => {
                 if has_match {
                     self.outcome.has_match.store(true, Ordering::Relaxed);
@@ -296,7 +329,11 @@ impl Run<'_> {
                 self.walk.messages.error(format_args!("{}: {error}", target.path().display()));
                 true
             }
+        };
+        if !goes_on {
+            self.outcome.is_final.store(true, Ordering::Relaxed);
         }
+        goes_on
     }
 
     /// Passes the files of a walk to one worker for each thread, until one of them returns `false`.

@@ -37,6 +37,15 @@ impl Visits {
             || path.ancestors().skip(1).any(|above| self.0.get(above) == Some(&true))
     }
 
+    /// Returns whether the walk visits an entry and everything below it.
+    pub(crate) fn covers(&self, path: &Path) -> bool {
+        path.ancestors().any(|one| self.0.get(one) == Some(&true))
+    }
+
+    pub(crate) fn covers_all_of(&self, other: &Self) -> bool {
+        other.0.iter().all(|(path, is_whole)| !is_whole || self.covers(path))
+    }
+
     fn add(&mut self, directory: &Path, entry: PathBuf) {
         for above in entry.ancestors().take_while(|above| *above != directory).skip(1) {
             if self.0.contains_key(above) {

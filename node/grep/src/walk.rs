@@ -146,8 +146,13 @@ impl<'a> Walk<'a> {
 
     /// Returns the walk, and an error for each invalid file of `--ignore-file`.
     pub(crate) fn builder(&self) -> (WalkBuilder, Vec<ignore::Error>) {
+        self.builder_for(&self.paths)
+    }
+
+    /// Like [`Self::builder`], for some of the arguments.
+    pub(crate) fn builder_for(&self, paths: &[PathBuf]) -> (WalkBuilder, Vec<ignore::Error>) {
         let (options, off) = (self.options, self.options.without_rules);
-        let mut builder = WalkBuilder::from_iter(&self.paths);
+        let mut builder = WalkBuilder::from_iter(paths);
         builder
             .current_dir(&self.start)
             .threads(self.threads())

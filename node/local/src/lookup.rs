@@ -25,6 +25,7 @@ struct Answer<'a> {
     select: &'a Select,
     places: Places,
     listed: Vec<Listed>,
+    is_watched: bool,
 }
 
 impl LocalServer {
@@ -32,12 +33,18 @@ impl LocalServer {
     pub(crate) fn select(self: &Arc<Self>, select: &Select) -> Selected {
         let mut selected = Selected::default();
         for Directory { path, identity } in &select.directories {
-            let mut answer =
-                Answer { server: self, select, places: Places::default(), listed: Vec::new() };
+            let mut answer = Answer {
+                server: self,
+                select,
+                places: Places::default(),
+                listed: Vec::new(),
+                is_watched: false,
+            };
             let is_same = path.metadata().is_ok_and(|file| (file.dev(), file.ino()) == *identity);
             let is_known = is_same && answer.add(path, &[], 0);
             selected.places.push(is_known.then_some(answer.places));
             selected.listed.extend(answer.listed);
+            selected.is_watched |= answer.is_watched;
         }
         selected
     }
@@ -47,6 +54,7 @@ impl Answer<'_> {
     /// Adds the places of a directory, with `prefix` before each. Returns whether the index knows them.
     fn add(&mut self, directory: &Path, prefix: &[u8], depth: usize) -> bool {
         let Some((inner, found)) = self.candidates(directory, prefix) else { return false };
+        self.is_watched |= found.is_watched;
         for path in found.files.iter().filter_map(|path| below(inner, path)) {
             self.add_candidate([prefix, path].concat());
         }
@@ -105,6 +113,9 @@ impl Answer<'_> {
                 folder.list_for(inner, caller, |files| self.add_names(files, inner, prefix))
             } else {
                 let shard = manager.index().shard_of(folder.repository()).ok()?;
+                if !select.trusts_watcher {
+                    folder.compare_stamps(inner);
+                }
                 folder.candidates(&shard, inner, &select.alternatives, caller)
             };
             let is_behind = match &found {

@@ -26,15 +26,6 @@ pub(crate) struct Limits {
     pub(crate) watchers: usize,
 }
 
-/// What the events of a watcher leave in doubt.
-#[derive(Default)]
-pub(crate) struct Drained {
-    /// Whether no event was lost.
-    pub(crate) is_whole: bool,
-    /// Whether a name was created, written to and deleted. It may have been a second name of a listed file.
-    pub(crate) has_vanished_write: bool,
-}
-
 #[derive(Default)]
 pub(crate) struct Budget {
     holders: Mutex<Vec<Holder>>,

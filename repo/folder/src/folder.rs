@@ -7,14 +7,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 use std::{fs, io};
 
-use crate::budget::{self, Allowance, Budget, Drained};
+use crate::budget::{self, Allowance, Budget};
+use crate::comparison::Difference;
 use crate::mounts::{Mounts, View, mount_table};
 use crate::rules::{Rules, has_rules};
 use crate::scan::Scan;
 use crate::stamp::Stamp;
-use crate::unreported::STAMPS_PER_REFRESH;
 
 /// Generations are unique in the process, so that a folder which is opened again knows none of its former ones.
 static GENERATIONS: AtomicU64 = AtomicU64::new(1);
@@ -98,8 +99,10 @@ pub struct Folder {
     pub(crate) files: usize,
     /// Number of files that have other names.
     pub(crate) linked: usize,
-    /// The file at which the last comparison of stamps has ended.
-    pub(crate) last_compared: Place,
+    /// Results of comparisons since the last refresh.
+    pub(crate) differences: Vec<Difference>,
+    /// The files that were written without an event, each with the time at which that was found.
+    pub(crate) maybe_mapped: HashMap<Vec<u8>, Instant>,
     pub(crate) bytes: u64,
     /// Generation of the last change of each added, changed or removed file.
     changes: BTreeMap<Vec<u8>, u64>,
@@ -131,7 +134,8 @@ impl Folder {
             entries: 0,
             files: 0,
             linked: 0,
-            last_compared: Place::default(),
+            differences: Vec::new(),
+            maybe_mapped: HashMap::new(),
             bytes: 0,
             changes: BTreeMap::new(),
             generation: GENERATIONS.fetch_add(1, Ordering::Relaxed),
@@ -141,56 +145,47 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Finds all changes, and returns the current generation. After an error, the folder must be opened again.
+    /// Finds the changes, and returns the current generation. A watched folder relies on its events, and on
+    /// [`Self::note_differences`]. After an error, the folder must be opened again.
     pub fn refresh(&mut self) -> Result<u64, FolderError> {
-        self.refresh_comparing(STAMPS_PER_REFRESH)
-    }
-
-    /// Like [`Self::refresh`], for a caller that needs only the names of the files.
-    pub fn refresh_names(&mut self) -> Result<u64, FolderError> {
-        self.refresh_comparing(0)
-    }
-
-    /// `stamps` is the number of files that are compared although they have no event.
-    pub(crate) fn refresh_comparing(&mut self, stamps: usize) -> Result<u64, FolderError> {
         let root = fs::symlink_metadata(&self.root)?;
         let identity = (root.dev(), root.ino());
         let has_other_mounts = self.mounts.update(mount_table(), &self.root);
-        let (mut reported, drained) = self.read_events();
+        let (mut reported, has_all_events) = self.read_events();
         let is_same = std::mem::replace(&mut self.identity, identity) == identity
             && !has_other_mounts
             && self.are_roots_watched();
-        if !drained.is_whole || !is_same || self.rules.have_changed() {
+        if !has_all_events || !is_same || self.rules.have_changed() {
             self.rules = Rules::around(&self.root);
             for point in self.mounts.points.iter().filter(|point| has_rules(split(point).1)) {
                 self.rules.follow(self.root.join(OsStr::from_bytes(point)));
             }
             Scan::new(self).directory(&[])?;
         } else {
-            let stamps = if drained.has_vanished_write { usize::MAX } else { stamps };
-            reported.extend(self.compare_next(stamps));
             reported.extend(self.files_with_other_names());
             let linked = self.examine(reported)?;
             if !linked.is_empty() {
                 self.examine(self.newly_linked(&linked))?;
             }
         }
+        self.examine_differences()?;
         match self.changes.len() > self.options.max_entries {
             true => Err(FolderError::TooManyEntries(self.options.max_entries)),
             false => Ok(self.generation),
         }
     }
 
-    /// Returns the entries with events since the last call, and marks the files among them as changed.
-    fn read_events(&mut self) -> (BTreeSet<Place>, Drained) {
+    /// Returns the entries with events since the last call, and whether no event was lost. Marks the files among them
+    /// as changed.
+    fn read_events(&mut self) -> (BTreeSet<Place>, bool) {
         let mut reported = BTreeSet::new();
         let is_kept = self.allowance.renew(&self.root, self.directories.len());
         let Some(watcher) = self.allowance.watcher().filter(|_| is_kept) else {
             self.watches.clear();
             self.directories.values_mut().for_each(|directory| directory.watch = None);
-            return (reported, Drained::default());
+            return (reported, false);
         };
-        let drained = watcher.drain(|watch, name| {
+        let is_whole = watcher.drain(|watch, name| {
             reported.extend(self.watches.get(&watch).map(|parent| (parent.clone(), name.to_vec())));
         });
         for (parent, name) in &reported {
@@ -199,7 +194,7 @@ impl Folder {
                 self.mark(path);
             }
         }
-        (reported, drained)
+        (reported, is_whole)
     }
 
     /// Returns whether the root and the mounted directories are the watched ones. A new root may have the inode of the
@@ -215,7 +210,7 @@ impl Folder {
     }
 
     /// Examines entries. Returns the inodes of the files among and below them that have several names.
-    fn examine(
+    pub(crate) fn examine(
         &mut self,
         entries: impl IntoIterator<Item = Place>,
     ) -> Result<HashSet<u64>, FolderError> {
@@ -324,7 +319,7 @@ impl Folder {
     }
 }
 
-pub(crate) fn entries_in<'a>(
+fn entries_in<'a>(
     listed: (&'a Vec<u8>, &'a Directory),
 ) -> impl Iterator<Item = (&'a [u8], &'a [u8], Entry)> {
     let (parent, directory) = listed;

@@ -3,7 +3,8 @@
 //!
 //! A [`Folder`] lists its files once. [`Folder::refresh`] then finds every change that was finished before the call, and
 //! returns a *generation*, a number that grows with each change. It reads the events of the system's watcher if there is
-//! one, and otherwise compares the [`Stamp`] of every file. Nothing runs between two calls.
+//! one, and otherwise compares the [`Stamp`] of every file. Nothing runs between two calls. A watcher misses some writes,
+//! which the caller finds by comparing the [`Stamps`] before a refresh.
 //! All folders of a process share one budget of watches.
 //!
 //! # Example
@@ -23,6 +24,7 @@
 //! ```
 
 mod budget;
+mod comparison;
 mod folder;
 mod listing;
 mod mounts;
@@ -37,6 +39,7 @@ mod system;
 mod tests;
 mod unreported;
 
+pub use comparison::{Difference, Stamps};
 pub use folder::{Folder, FolderError, Options, Unlisted};
 pub use mounts::View;
 pub use rules::{ignored_without_git_in, project_of};

@@ -3,7 +3,6 @@
 //! inotify queues an event before the call that caused it returns. So reading the queue to its end gives every finished
 //! change, without a thread and without a marker file in the folder.
 
-use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io;
 use std::mem::MaybeUninit;
@@ -14,7 +13,7 @@ use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use rustix::io::Errno;
 
-use crate::budget::{Drained, Limits};
+use crate::budget::Limits;
 
 /// The limits of a kernel that does not show its own.
 const USUAL_LIMITS: Limits = Limits { watches: 8_192, watchers: 128 };
@@ -80,36 +79,23 @@ impl Watcher {
         let _ = inotify::remove_watch(&self.0, watch);
     }
 
-    /// Passes the watch and the name of each changed entry to `changed`.
-    pub(crate) fn drain(&self, mut changed: impl FnMut(i32, &[u8])) -> Drained {
+    /// Passes the watch and the name of each changed entry to `changed`. Returns whether no event was lost.
+    pub(crate) fn drain(&self, mut changed: impl FnMut(i32, &[u8])) -> bool {
         let mut buffer = [MaybeUninit::uninit(); 16 << 10];
         let mut events = inotify::Reader::new(&self.0, &mut buffer);
-        let mut drained = Drained { is_whole: true, has_vanished_write: false };
-        // The new names, each with whether it was written to.
-        let mut created = HashMap::new();
+        let mut is_whole = true;
         for _ in 0..MAX_EVENTS {
             let event = match events.next() {
                 Ok(event) => event,
                 Err(Errno::INTR) => continue,
-                Err(error) => {
-                    drained.is_whole &= error == Errno::AGAIN;
-                    return drained;
-                }
+                Err(error) => return is_whole && error == Errno::AGAIN,
             };
             let kind = event.events();
-            drained.is_whole &= !kind.intersects(ReadFlags::QUEUE_OVERFLOW | ReadFlags::UNMOUNT);
+            is_whole &= !kind.intersects(ReadFlags::QUEUE_OVERFLOW | ReadFlags::UNMOUNT);
             let Some(name) = event.file_name() else { continue };
             changed(event.wd(), name.to_bytes());
-            let entry = (event.wd(), name.to_owned());
-            if kind.contains(ReadFlags::CREATE) {
-                created.insert(entry, false);
-            } else if kind.contains(ReadFlags::MODIFY) {
-                created.entry(entry).and_modify(|is_written| *is_written = true);
-            } else if kind.contains(ReadFlags::DELETE) {
-                drained.has_vanished_write |= created.remove(&entry) == Some(true);
-            }
         }
-        Drained::default()
+        false
     }
 }
 

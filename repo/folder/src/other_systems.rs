@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::budget::{Drained, Limits};
+use crate::budget::Limits;
 
 /// The flag `O_NOFOLLOW_ANY` refuses a link in any part of a path. It must not be combined with `O_NOFOLLOW`.
 #[cfg(target_os = "macos")]
@@ -38,7 +38,7 @@ impl Watcher {
         match *self {}
     }
 
-    pub(crate) fn drain(&self, _: impl FnMut(i32, &[u8])) -> Drained {
+    pub(crate) fn drain(&self, _: impl FnMut(i32, &[u8])) -> bool {
         match *self {}
     }
 }

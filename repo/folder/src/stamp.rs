@@ -22,12 +22,21 @@ pub struct Stamp {
 
 impl Stamp {
     pub fn of(file: &Metadata) -> Self {
-        let time = |seconds: i64, rest| seconds.wrapping_mul(NANOSECONDS).wrapping_add(rest);
         Self {
             inode: file.ino(),
             size: file.len(),
-            modified: time(file.mtime(), file.mtime_nsec()),
-            changed: time(file.ctime(), file.ctime_nsec()),
+            modified: nanoseconds(file.mtime(), file.mtime_nsec()),
+            changed: nanoseconds(file.ctime(), file.ctime_nsec()),
+        }
+    }
+
+    #[allow(clippy::unnecessary_cast, reason = "the types of the fields depend on the system")]
+    pub(crate) fn from_stat(file: &rustix::fs::Stat) -> Self {
+        Self {
+            inode: file.st_ino as u64,
+            size: file.st_size as u64,
+            modified: nanoseconds(file.st_mtime as i64, file.st_mtime_nsec as i64),
+            changed: nanoseconds(file.st_ctime as i64, file.st_ctime_nsec as i64),
         }
     }
 
@@ -38,4 +47,8 @@ impl Stamp {
         let tick = if self.changed % NANOSECONDS == 0 { COARSE_TICK } else { FINE_TICK };
         i64::try_from(now.as_nanos()).is_ok_and(|now| now.saturating_sub(self.changed) > tick)
     }
+}
+
+fn nanoseconds(seconds: i64, rest: i64) -> i64 {
+    seconds.wrapping_mul(NANOSECONDS).wrapping_add(rest)
 }

@@ -71,8 +71,7 @@ fn the_reported_changes_keep_a_copy_equal_to_the_files() {
         let (mut copy, mut generation) = (BTreeMap::new(), folder.refresh().unwrap());
         for step in 0..600 {
             (0..=random.scaled_index(3)).for_each(|_| change(&root, &mut random, step));
-            // Comparing stamps would hide a missed event.
-            let now = folder.refresh_comparing(0).unwrap();
+            let now = folder.refresh().unwrap();
             for path in folder.changed_since(generation).unwrap() {
                 match folder.stamp(path) {
                     Some(_) => copy.insert(path.to_vec(), fs::read(folder.absolute(path)).unwrap()),
@@ -132,7 +131,7 @@ fn a_replaced_root_and_a_change_through_another_name_are_found() {
     let mut changes = |change: &dyn Fn()| {
         let before = folder.refresh().unwrap();
         change();
-        folder.refresh_comparing(0).unwrap();
+        folder.refresh().unwrap();
         Vec::from_iter(
             folder
                 .changed_since(before)
@@ -213,34 +212,40 @@ fn has_changed(folder: &Folder, since: u64, path: &str) -> bool {
 #[test]
 fn a_write_through_a_new_name_changes_the_old_name_too() {
     let (_folder, root) = temporary();
-    write_settled(&root, &["a", "b", "c", "sub/d"]);
+    write_settled(&root, &["a", "b", "sub/d"]);
     let mut folder = open_watched(&root, 10);
-    for (old, new, is_removed) in
-        [("a", "sub/a", false), ("b", ".b", false), ("c", "sub/c", true), ("sub/d", "new/d", false)]
-    {
+    for (old, new) in [("a", "sub/a"), ("b", ".b"), ("sub/d", "new/d")] {
         let (before, new) = (folder.refresh().unwrap(), root.join(new));
         fs::create_dir_all(new.parent().unwrap()).unwrap();
         fs::hard_link(root.join(old), &new).and_then(|()| fs::write(&new, "longer")).unwrap();
-        if is_removed {
-            fs::remove_file(&new).unwrap();
-        }
-        folder.refresh_comparing(0).unwrap();
+        folder.refresh().unwrap();
         assert!(has_changed(&folder, before, old), "{old}");
     }
 }
 
 #[test]
-fn a_write_through_a_new_name_elsewhere_is_found_within_one_round() {
-    let ((_folder, root), paths) = (temporary(), ["a", "b", "c/d", "c/e", "f"]);
-    write_settled(&root, &paths);
+fn a_comparison_finds_a_write_without_an_event_and_expects_more() {
+    let (_folder, root) = temporary();
+    write_settled(&root, &["a", "c/d/e", "c-d/e", "c/f"]);
     let mut folder = open_watched(&root, 10);
-    for path in paths {
-        let (before, outside) = (folder.refresh_comparing(1).unwrap(), root.with_file_name("link"));
+    let outside = root.with_file_name("link");
+    for path in ["c/d/e", "c-d/e"] {
         fs::hard_link(root.join(path), &outside).unwrap();
-        fs::write(&outside, "longer").and_then(|()| fs::remove_file(&outside)).unwrap();
-        (0..3).for_each(|_| _ = folder.refresh_comparing(2).unwrap());
-        assert!(has_changed(&folder, before, path), "{path}");
+        fs::write(&outside, "longer").unwrap();
+        fs::remove_file(&outside).unwrap();
     }
+    fs::write(root.join("c/f"), "longer").unwrap();
+    if !folder.is_watched() {
+        return;
+    }
+    let mut changes_below = |directory: &[u8]| {
+        let before = folder.refresh().unwrap();
+        folder.note_differences(folder.stamps_below(directory).compare());
+        folder.refresh().unwrap();
+        ["a", "c/d/e", "c-d/e", "c/f"].map(|path| has_changed(&folder, before, path))
+    };
+    assert_eq!(changes_below(b"c"), [false, true, false, false]);
+    assert_eq!(changes_below(b""), [false, true, true, false]);
 }
 
 #[cfg(target_os = "linux")]
@@ -264,7 +269,7 @@ fn watches_go_to_the_folders_in_use() {
     for folder in &mut folders {
         let before = folder.refresh().unwrap();
         fs::write(folder.root.join("one/two/new"), "").unwrap();
-        folder.refresh_comparing(0).unwrap();
+        folder.refresh().unwrap();
         assert!(has_changed(folder, before, "one/two/new"));
     }
     fs::remove_dir_all(&folders[0].root).unwrap();

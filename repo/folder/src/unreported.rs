@@ -1,16 +1,12 @@
 //! Finds the changes of files that cause no event in their own directory, as they were made through another name.
 //!
 //! Files that are known to have other names are examined at every refresh. A new name in the folder leads to the old ones
-//! by its inode. Nothing tells of a new name elsewhere, so each refresh also compares the stamps of some files, in turn.
+//! by its inode. Only a [comparison](crate::comparison) finds a new name elsewhere.
 
 use std::collections::HashSet;
-use std::fs;
 
-use crate::folder::{Entry, Folder, Place, entries_in, join, split};
+use crate::folder::{Entry, Folder, Place, split};
 use crate::stamp::Stamp;
-
-/// Number of stamps that a refresh of a watched folder compares. This takes about two milliseconds.
-pub(crate) const STAMPS_PER_REFRESH: usize = 1_024;
 
 impl Folder {
     /// Returns the files with hard links, and those that are mounted from elsewhere.
@@ -28,24 +24,6 @@ impl Folder {
         let files = self.all().filter_map(single_name);
         let linked = files.filter(|(.., stamp)| inodes.contains(&stamp.inode));
         linked.map(|(parent, name, _)| (parent.to_vec(), name.to_vec())).collect()
-    }
-
-    /// Compares the stamps of the next `count` files, and returns those that differ.
-    pub(crate) fn compare_next(&mut self, count: usize) -> Vec<Place> {
-        let last = (&*self.last_compared.0, &*self.last_compared.1);
-        let later = self.directories.range(last.0.to_vec()..).flat_map(entries_in);
-        let later = later.skip_while(|(parent, name, _)| (*parent, *name) <= last);
-        let next = later.chain(self.all()).filter_map(single_name).take(count.min(self.files));
-        let (mut changed, mut reached) = (Vec::new(), last);
-        for (parent, name, stamp) in next {
-            let file = fs::symlink_metadata(self.absolute(&join(parent, name)));
-            if !file.is_ok_and(|file| Stamp::of(&file) == stamp) {
-                changed.push((parent.to_vec(), name.to_vec()));
-            }
-            reached = (parent, name);
-        }
-        self.last_compared = (reached.0.to_vec(), reached.1.to_vec());
-        changed
     }
 }
 

@@ -172,6 +172,47 @@ fn answers_are_the_same_at_the_limit_of_the_watcher() {
     }
 }
 
+#[test]
+fn a_write_without_an_event_is_in_the_next_answer() {
+    let git = Git::new("shop");
+    let root = git.path();
+    let user = User::new();
+    for number in 0..3_000 {
+        write(&root, &format!("d{}/f{number}.txt", number % 2), "hay\n");
+    }
+    write(&root, "named.txt", "hay\n");
+    user.wait_for_index(&root);
+    let outside = root.with_file_name("second-name");
+    let write_elsewhere = |path: &str, text: &str| {
+        fs::hard_link(root.join(path), &outside).unwrap();
+        fs::write(&outside, text).unwrap();
+        fs::remove_file(&outside).unwrap();
+    };
+
+    for (number, flag) in ["-n", "-c", "-l", "--sort=path", "--sortr=path"].iter().enumerate() {
+        let word = WORDS[number];
+        write_elsewhere(&format!("d0/f{}.txt", number * 2), word);
+        write(&root, "d1/f1.txt", word);
+        write(&root, "named.txt", word);
+        let arguments = ["-j2", flag, word, "d0", "d1", "named.txt"];
+        let found = run(&mut user.grep(&root, &arguments));
+        let expected = run(&mut user.ripgrep(&root, &arguments));
+        assert_eq!(found.code, 0, "{flag}: {found:?}");
+        assert_eq!(sorted(&found.stdout), sorted(&expected.stdout), "{flag}");
+        if flag.starts_with("--sort") {
+            assert_eq!(found.stdout, expected.stdout, "{flag}");
+        }
+    }
+
+    write_elsewhere("d1/f3.txt", "only_for_the_status");
+    assert_eq!(run(&mut user.grep(&root, &["-q", "only_for_the_status"])).code, 0);
+    let trusting = run(&mut user.grep(&root, &["--trust-watcher", "-l", "only_for_the_status"]));
+    assert_eq!(trusting.stdout, "d1/f3.txt\n");
+
+    write_elsewhere("d1/f5.txt", "only_for_a_query");
+    assert_eq!(user.search(&root, &["only_for_a_query"]).len(), 1);
+}
+
 fn kill_server(user: &User) {
     send_signal(*user.servers().last().unwrap(), "-KILL");
     wait_until("killed", || !user.has_server());

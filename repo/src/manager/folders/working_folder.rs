@@ -82,6 +82,8 @@ pub struct Candidates {
     pub has_same_rules: bool,
     /// Number of files that have changed.
     pub changed: usize,
+    /// Whether the changes are known from a watcher, which misses some without [`WorkingFolder::compare_stamps`].
+    pub is_watched: bool,
 }
 
 /// Why all files of a directory must be searched.
@@ -119,6 +121,16 @@ impl WorkingFolder {
         Ok(read(files.insert(folder), generation))
     }
 
+    /// Looks for the writes below a directory that the watcher misses. Later calls know of them. This blocks.
+    pub fn compare_stamps(&self, directory: &[u8]) {
+        let stamps = self.files.lock().as_ref().map(|folder| folder.stamps_below(directory));
+        let Some(stamps) = stamps else { return };
+        let differences = stamps.compare();
+        if let Some(folder) = self.files.lock().as_mut() {
+            folder.note_differences(differences);
+        }
+    }
+
     /// Returns the entries that may have a match of a regular expression, as [`Shard::possible_files`] takes it. The caller
     /// must see the same `directory` as this process. This blocks.
     pub fn candidates(
@@ -135,6 +147,7 @@ impl WorkingFolder {
         // The lock is held until the index is read, so that no job forgets changes in between.
         let mut files = self.files.try_lock_for(LOOKUP_WAIT).ok_or(AnyFile { changed: 0 })?;
         let mut folder = files.take().ok_or(NotIndexed)?;
+        let is_watched = folder.is_watched();
         folder.refresh().map_err(|_| NotIndexed)?;
         let folder = files.insert(folder);
         if !folder.lists(directory) {
@@ -165,7 +178,7 @@ impl WorkingFolder {
         changed.retain(|path| folder.stamp(path).is_some());
         changed.extend(files_ending_with(folder, caller.suffixes));
         let unknown = unknown_entries(folder, caller).ok_or(AnyFile { changed: count })?;
-        Ok(Candidates { files: changed, changed: count, ..unknown })
+        Ok(Candidates { files: changed, changed: count, is_watched, ..unknown })
     }
 
     /// Lets `read` list the files, if they are exactly those that the caller's ripgrep lists by default, apart from the
@@ -183,7 +196,7 @@ impl WorkingFolder {
             return Err(useless);
         }
         let mut folder = files.take().ok_or(NoCandidates::NotIndexed)?;
-        folder.refresh_names().map_err(|_| NoCandidates::NotIndexed)?;
+        folder.refresh().map_err(|_| NoCandidates::NotIndexed)?;
         let folder = files.insert(folder);
         if !folder.lists(directory) {
             return Err(NoCandidates::NotListed);
@@ -194,6 +207,7 @@ impl WorkingFolder {
 
     /// Returns the generation of the files, and a `CODEOWNERS` that is none of them. Its changes start no generation.
     pub(crate) fn state(&self) -> Result<(u64, Option<OwnersFile>), FolderError> {
+        self.compare_stamps(&[]);
         self.with_files(|folder, generation| (generation, self.unlisted_owners(folder)))
     }
 
@@ -216,6 +230,7 @@ impl WorkingFolder {
         let is_indexed = |path: &[u8]| {
             !index.lacks_path(self.repository, &commit, path).is_ok_and(|lacks| lacks)
         };
+        self.compare_stamps(&[]);
         let found = self.with_files(|folder, _| {
             folder.changed_since(indexed.generation).is_none_or(|mut paths| paths.any(is_indexed))
         });
@@ -347,7 +362,7 @@ fn unknown_entries(folder: &Folder, caller: GrepCaller<'_>) -> Option<Candidates
     let has_same_rules = view.is_same && folder.has_rules_of(caller.global_rules, caller.start);
     let mounted = view.mount_points.into_iter().map(|path| (path, Unlisted::Skipped));
     let unlisted = folder.unlisted().chain(mounted).collect();
-    Some(Candidates { files: Vec::new(), unlisted, has_same_rules, changed: 0 })
+    Some(Candidates { files: Vec::new(), unlisted, has_same_rules, changed: 0, is_watched: false })
 }
 
 fn files_ending_with(folder: &Folder, suffixes: &[String]) -> Vec<Vec<u8>> {
