@@ -297,6 +297,16 @@ fn src_search_is_answered_in_graphql() {
     assert!(page.starts_with("/r/owner/open/-/file/src/a.rs?rev="), "{page}");
     assert_eq!(ask(document, "needle")["data"]["search"]["results"]["resultCount"], 3);
 
+    let count = |arguments: &str| {
+        let document = format!("query ($query: String!) {{ search({arguments}) {{ results }} }}");
+        ask(&document, "needle fn")["data"]["search"]["results"]["resultCount"].as_u64()
+    };
+    assert_eq!(count("query: $query"), Some(0));
+    assert!(count("query: $query, version: V3, patternType: keyword") > Some(0));
+    assert_eq!(count(r#"query: "needle(x:", patternType: literal"#), Some(1));
+    assert_eq!(count("query: $query, patternType: structural"), None);
+    assert_eq!(count("query: $query, first: 1"), None);
+
     let refused = ask(document, "author:ann needle");
     assert_eq!(refused["data"]["search"]["results"]["alert"]["title"], "Unable To Process Query");
     let other = ask("query { currentUser { username } }", "needle");

@@ -3,6 +3,7 @@
 //! Queries are translated to this server's language. If that is impossible, the response is an
 //! alert, and nothing is searched.
 
+mod document;
 pub(crate) mod graphql;
 mod parse;
 mod qualifiers;
@@ -15,7 +16,7 @@ use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{GapReason, Ranked, SearchOutcome};
+use aeterna_index::search::{Alert, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_request::extract::Parameters;
@@ -72,17 +73,19 @@ pub(crate) struct StreamParameters {
     /// Lines of context in chunks; default 1.
     #[serde(default)]
     cl: Option<u64>,
+    /// Search mode. Only `0`, the precise one, is supported; any other adds an alert.
+    #[serde(default)]
+    sm: String,
 }
 
 impl StreamParameters {
     fn pattern_type(&self) -> Result<PatternType, Problem> {
-        match (self.t.as_str(), self.v.to_ascii_uppercase().as_str()) {
-            ("", "" | "V3") => Ok(PatternType::Standard),
-            ("", "V2") => Ok(PatternType::Literal),
-            ("", "V1") => Ok(PatternType::Regexp),
-            ("", version) => Err(refused(format!("`v` is `V1`, `V2` or `V3`, not `{version}`"))),
-            (name, _) => PatternType::from_name(name).map_err(refused),
-        }
+        let kind = match (self.t.as_str(), self.v.as_str()) {
+            ("", "") => Ok(PatternType::Standard),
+            ("", version) => PatternType::from_version(version),
+            (name, _) => PatternType::from_name(name),
+        };
+        kind.map_err(refused)
     }
 }
 
@@ -107,9 +110,18 @@ pub(crate) async fn sourcegraph_stream(
 async fn run(by: Requester, parameters: &StreamParameters) -> Result<Response, Problem> {
     let kind = parameters.pattern_type()?;
     let plan = plan(&by, &parameters.q, kind, MATCHES).await?;
-    let Plan { mut request, matches, missing } = plan;
+    let Plan { mut request, matches, mut missing } = plan;
+    if !matches!(parameters.sm.as_str(), "" | "0") {
+        let message = "smart search is not supported: the query is run only as it is written";
+        missing.alerts.push(Alert {
+            code: "not-supported-here".to_owned(),
+            message: message.to_owned(),
+            rewrite: None,
+            position: None,
+        });
+    }
     let Requester { state, caller } = by;
-    let in_chunks = matches!(parameters.cm.as_str(), "t" | "true" | "1");
+    let in_chunks = matches!(parameters.cm.to_ascii_lowercase().as_str(), "t" | "true" | "1");
     if in_chunks {
         let lines = parameters.cl.unwrap_or(1).min(state.config.max_context_lines);
         request = request.with_context(usize::try_from(lines).unwrap_or(usize::MAX));

@@ -1,5 +1,6 @@
 //! The GraphQL query that `src search` sends without `-stream`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aeterna_index::search::{GapReason, Relation};
@@ -14,7 +15,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
-use super::parse::PatternType;
+use super::document::SearchArguments;
 use super::tally::Tally;
 use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
 use super::{Plan, REFUSED, milliseconds, plan, refused};
@@ -40,6 +41,19 @@ pub(crate) struct Variables {
     /// The query, in Sourcegraph's language.
     #[serde(default)]
     query: Option<String>,
+    /// Other variables that the document passes to `search`.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
+}
+
+impl Variables {
+    fn by_name(self) -> BTreeMap<String, Value> {
+        let mut all = self.others;
+        if let Some(query) = self.query {
+            all.insert("query".to_owned(), Value::String(query));
+        }
+        all
+    }
 }
 
 /// Answers the GraphQL request of Sourcegraph's `src search`, and no other.
@@ -51,18 +65,16 @@ pub(crate) async fn sourcegraph_graphql(
     Extension(Routes(api)): Extension<Routes>,
     JsonBody(question): JsonBody<Question>,
 ) -> Response {
-    let asked = question.variables.and_then(|variables| variables.query);
-    let answer = match asked.filter(|_| is_search(&question.query)) {
-        Some(query) => {
+    let variables = question.variables.unwrap_or_default().by_name();
+    let answer = match SearchArguments::read(&question.query, &variables) {
+        Ok(arguments) => {
             let api = InProcess::new(api, Arc::clone(&by.caller));
-            run(&by, &api, &query).await.or_else(|problem| match problem.status() {
+            run(&by, &api, &arguments).await.or_else(|problem| match problem.status() {
                 StatusCode::BAD_REQUEST => Ok(without_results(&problem)),
                 _ => Err(problem),
             })
         }
-        None => Err(refused(
-            "only the GraphQL query of `src search` is supported; see /openapi.json for the API of this server",
-        )),
+        Err(message) => Err(refused(message)),
     };
     let answer = match answer {
         Ok(results) => {
@@ -73,8 +85,13 @@ pub(crate) async fn sourcegraph_graphql(
     Json(answer).into_response()
 }
 
-async fn run(by: &Requester, api: &InProcess, query: &str) -> Result<Value, Problem> {
-    let Plan { request, missing, .. } = plan(by, query, PatternType::Regexp, RESULTS).await?;
+async fn run(
+    by: &Requester,
+    api: &InProcess,
+    arguments: &SearchArguments,
+) -> Result<Value, Problem> {
+    let Plan { request, missing, .. } =
+        plan(by, &arguments.query, arguments.pattern_type, RESULTS).await?;
     let (results, mut response) = collected(by, request).await?;
     missing.add_to(&mut response);
     // If a file cannot be read, its content is missing, and `src` still shows the matching lines.
@@ -127,6 +144,7 @@ async fn run(by: &Requester, api: &InProcess, query: &str) -> Result<Value, Prob
         "missing": [],
         "timedout": named(GapReason::ShardTimeout),
         "resultCount": tally.matches(&response),
+        "matchCount": tally.matches(&response),
         "elapsedMilliseconds": milliseconds(response.elapsed),
         "alert": alert,
     }))
@@ -140,38 +158,8 @@ fn without_results(problem: &Problem) -> Value {
         "missing": [],
         "timedout": [],
         "resultCount": 0,
+        "matchCount": 0,
         "elapsedMilliseconds": 0,
         "alert": SourcegraphAlert::new(REFUSED, problem.detail()),
     })
-}
-
-/// Returns whether a document selects only `search`, and optionally `site`.
-fn is_search(document: &str) -> bool {
-    let (mut depth, mut is_fragment, mut fields) = (0_usize, false, Vec::new());
-    let mut word = String::new();
-    let mut parentheses = 0_usize;
-    for c in document.chars().chain([' ']) {
-        if c.is_alphanumeric() || c == '_' {
-            word.push(c);
-            continue;
-        }
-        match std::mem::take(&mut word).as_str() {
-            "" => {}
-            "fragment" if depth == 0 => is_fragment = true,
-            name if depth == 1 && parentheses == 0 && !is_fragment => fields.push(name.to_owned()),
-            _ => {}
-        }
-        match c {
-            '(' => parentheses += 1,
-            ')' => parentheses = parentheses.saturating_sub(1),
-            '{' => depth += 1,
-            '}' => {
-                depth = depth.saturating_sub(1);
-                is_fragment &= depth > 0;
-            }
-            _ => {}
-        }
-    }
-    fields.iter().any(|field| field == "search")
-        && fields.iter().all(|field| ["search", "site"].contains(&field.as_str()))
 }

@@ -13,6 +13,9 @@ use crate::zoekt::query::{Case, Pattern, Query, all_of, any_of, not, revision};
 use crate::zoekt::regex;
 
 const MAX_DEPTH: usize = 100;
+/// Qualifiers that set an option of the whole search, and are no condition.
+const OPTIONS: [&str; 9] =
+    ["case", "count", "index", "max", "patterntype", "select", "stable", "timeout", "type"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PatternType {
@@ -39,13 +42,27 @@ impl PatternType {
         }
     }
 
-    /// Returns the pattern type that the query names.
-    fn of_query(query: &str) -> Result<Option<Self>, String> {
-        let named = query.split_whitespace().find_map(|word| {
-            let (name, value) = word.trim_matches(['(', ')']).split_once(':')?;
-            name.eq_ignore_ascii_case("patterntype").then_some(value)
-        });
-        named.map(|value| Self::from_name(value.trim_matches(['"', '\'']))).transpose()
+    pub(crate) fn from_version(version: &str) -> Result<Self, String> {
+        match version.to_ascii_uppercase().as_str() {
+            "V1" => Ok(Self::Regexp),
+            "V2" => Ok(Self::Literal),
+            "V3" => Ok(Self::Standard),
+            _ => Err(format!("the version is `V1`, `V2` or `V3`, not `{version}`")),
+        }
+    }
+
+    /// Returns the pattern type that the query names, when it is read as `default`.
+    fn of_query(query: &str, default: Self) -> Result<Option<Self>, String> {
+        let mut named = None;
+        for token in tokens(query, default, Parentheses::Group)? {
+            let Token::Qualifier { name: "patterntype", value, .. } = token else { continue };
+            let kind = Self::from_name(&value)?;
+            if named.is_some_and(|earlier| earlier != kind) {
+                return Err("a query can have only one `patternType:`".to_owned());
+            }
+            named = Some(kind);
+        }
+        Ok(named)
     }
 }
 
@@ -74,7 +91,7 @@ impl Search {
 
 /// Parses a query; `default` applies without `patternType:`. An error is a message for the user.
 pub(super) fn parse(input: &str, default: PatternType) -> Result<Search, String> {
-    let kind = PatternType::of_query(input)?.unwrap_or(default);
+    let kind = PatternType::of_query(input, default)?.unwrap_or(default);
     let mut read = tokens(input, kind, Parentheses::Group)?;
     if !is_balanced(&read) {
         read = tokens(input, kind, Parentheses::Text)?;
@@ -138,7 +155,10 @@ struct Reader {
     depth: usize,
     options: Vec<Setting>,
     count: Option<Count>,
-    is_sensitive: bool,
+    /// The value of `case:` in the alternative that is being read.
+    case: Option<Case>,
+    /// Number of negations around the term that is being read.
+    negations: usize,
     /// Whether a revision is named; otherwise the default branch is searched.
     has_revision: bool,
     /// Whether the query has a condition on documents, and not only on repositories.
@@ -155,7 +175,8 @@ impl Reader {
             depth: 0,
             options: Vec::new(),
             count: None,
-            is_sensitive: false,
+            case: None,
+            negations: 0,
             has_revision: false,
             is_about_documents: false,
             of_commits: None,
@@ -163,7 +184,7 @@ impl Reader {
     }
 
     fn finish(mut self, mut query: Query) -> Search {
-        query.set_case(if self.is_sensitive { Case::Yes } else { Case::No });
+        query.set_case(self.case.unwrap_or(Case::No));
         if !self.has_revision {
             query = all_of(vec![revision("HEAD"), query]);
         }
@@ -177,17 +198,50 @@ impl Reader {
     }
 
     fn alternatives(&mut self) -> Result<Query, String> {
-        let mut parts = vec![self.conjunction()?];
-        while self.tokens.next_if_eq(&Token::Or).is_some() {
-            parts.push(self.conjunction()?);
+        let outer_case = self.case.take();
+        let mut parts = Vec::new();
+        let mut types = Vec::new();
+        loop {
+            let known = self.options.len();
+            let mut part = self.conjunction()?;
+            let is_last = self.tokens.next_if_eq(&Token::Or).is_none();
+            let own_case = self.case.take();
+            if is_last && parts.is_empty() {
+                self.case = outer_case;
+                if let Some(case) = own_case {
+                    self.set_case(case)?;
+                }
+                return Ok(part);
+            }
+            if let Some(case) = own_case {
+                part.set_case(case);
+            }
+            parts.push(part);
+            let mut options = self.options[known..].iter();
+            types.push(options.find(|option| option.qualifier == Qualifier::Type).cloned());
+            if is_last {
+                break;
+            }
         }
-        if parts.len() > 1 && parts.contains(&Query::All) {
+        self.case = outer_case;
+        if types.iter().any(|one| *one != types[0]) {
+            return Err("`type:` applies to the whole query, not to one side of `or`".to_owned());
+        }
+        if parts.contains(&Query::All) {
             return Err(
                 "`or` needs a term on each side; to search for the word, write `content:\"or\"`"
                     .to_owned(),
             );
         }
         Ok(any_of(parts.into_iter()))
+    }
+
+    fn set_case(&mut self, case: Case) -> Result<(), String> {
+        if self.case.is_some_and(|earlier| earlier != case) {
+            return Err("`case:yes` and `case:no` exclude each other".to_owned());
+        }
+        self.case = Some(case);
+        Ok(())
     }
 
     fn conjunction(&mut self) -> Result<Query, String> {
@@ -223,12 +277,20 @@ impl Reader {
                 self.tokens.next_if_eq(&Token::Close);
                 inner
             }
-            Some(Token::Not) => not(self.term()?),
+            Some(Token::Not) => {
+                self.negations += 1;
+                let inner = self.term()?;
+                self.negations -= 1;
+                not(inner)
+            }
             Some(Token::Pattern { text, is_regex }) => {
                 self.is_about_documents = true;
                 pattern(Scope::Either, &text, is_regex)
             }
             Some(Token::Qualifier { name, value, is_negated }) => {
+                if (is_negated || self.negations > 0) && OPTIONS.contains(&name) {
+                    return Err(format!("`{name}:` cannot be negated"));
+                }
                 let query = self.qualifier(name, &value)?;
                 if is_negated { not(query) } else { query }
             }
@@ -257,7 +319,8 @@ impl Reader {
             }
             Meaning::Option(option) => self.options.push(option),
             Meaning::Count(count) => self.count = Some(count),
-            Meaning::Case(is_sensitive) => self.is_sensitive = is_sensitive,
+            Meaning::Case(true) => self.set_case(Case::Yes)?,
+            Meaning::Case(false) => self.set_case(Case::No)?,
         }
         Ok(Query::All)
     }
@@ -307,10 +370,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn options_that_cannot_apply_are_refused() {
+        for query in [
+            "a -case:yes",
+            "a not type:symbol",
+            "a case:yes case:no",
+            "a patternType:literal patternType:regexp",
+            "(type:symbol a) or b",
+        ] {
+            assert!(parse(query, PatternType::Standard).is_err(), "{query}");
+        }
+        assert_eq!(
+            PatternType::of_query(r#""a patternType:regexp b""#, PatternType::Keyword),
+            Ok(None)
+        );
+    }
+
+    #[test]
     fn queries_mean_what_they_mean_in_sourcegraph() {
         for (sourcegraph, ours) in [
             ("a lang:go", r#"rev:HEAD lang:go "a""#),
             ("a case:yes -fork:yes", r#"rev:HEAD fork:no (case:yes "a")"#),
+            ("(a case:yes) or b", r#"rev:HEAD ((case:yes "a") OR "b")"#),
             ("repo:x@v1:dev*", "type:repo repo:/x/ (rev:v1 OR rev:dev*)"),
             ("type:symbol timeout:5s a", r#"type:symbol timeout:5s rev:HEAD "a""#),
             (

@@ -74,7 +74,9 @@ pub(super) fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, Str
     };
     let message = query.query.ok_or("a part of the query is empty, or not known here")?;
     Ok(match message {
-        Message::RawConfig(RawConfig { flags }) => all_of(flags.into_iter().map(flag).collect()),
+        Message::RawConfig(RawConfig { flags }) => {
+            all_of(flags.into_iter().map(flag).collect::<Result<_, _>>()?)
+        }
         Message::Regexp(of) => {
             pattern(scope(of.file_name, of.content), of.regexp, of.case_sensitive)
         }
@@ -152,16 +154,17 @@ fn pattern(scope: Scope, source: String, is_sensitive: bool) -> Query {
     }
 }
 
-fn flag(flag: i32) -> Query {
-    filter(match Flag::try_from(flag) {
+fn flag(flag: i32) -> Result<Query, String> {
+    Ok(filter(match Flag::try_from(flag) {
         Ok(Flag::OnlyPublic) => Filter::Visibility(Visibility::Public),
         Ok(Flag::OnlyPrivate) => Filter::Visibility(Visibility::Private),
         Ok(Flag::OnlyForks) => Filter::Fork(Inclusion::Only),
         Ok(Flag::NoForks) => Filter::Fork(Inclusion::No),
         Ok(Flag::OnlyArchived) => Filter::Archived(Inclusion::Only),
         Ok(Flag::NoArchived) => Filter::Archived(Inclusion::No),
-        Ok(Flag::UnknownUnspecified) | Err(_) => return Query::All,
-    })
+        Ok(Flag::UnknownUnspecified) => return Ok(Query::All),
+        Err(_) => return Err(format!("the flag {flag} of repositories is not known")),
+    }))
 }
 
 #[cfg(test)]
@@ -245,5 +248,6 @@ mod tests {
             assert_means(read(q(query), &names).unwrap().node(), written);
         }
         assert!(read(Q::default(), &names).is_err());
+        assert!(read(q(Message::RawConfig(RawConfig { flags: vec![64] })), &names).is_err());
     }
 }
