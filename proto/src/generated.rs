@@ -164,7 +164,7 @@ pub struct SearchOptions {
     /// Whether a replica leaves the copies that are behind to their owners.
     #[prost(bool, tag = "11")]
     pub may_decline: bool,
-    /// Whether the search is incidental to the caller's own request.
+    /// Whether the repositories that are found do not count as used.
     #[prost(bool, tag = "12")]
     pub incidental: bool,
 }

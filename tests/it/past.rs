@@ -104,7 +104,6 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     let reason = |query| server.search(query, "").json()["skipped"][0]["message"].to_string();
     assert!(reason("rev:at.time(2019-12-31, main)").contains("that old"));
     assert_eq!(reason("rev:at.time(2020-03, nosuch)"), reason("rev:nosuch"));
-    // Dates with the same commit count once towards the limit of commits.
     let dates = |count: u32| {
         let dates: Vec<String> =
             (0..count).map(|year| format!("rev:{}-01-01", 2021 + year)).collect();
@@ -128,8 +127,31 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
         let all = Vec::from_iter((1..=count).map(|back| format!("rev:main~{back}")));
         format!("repo:diary ({}) run", all.join(" OR "))
     };
-    assert_eq!(server.paths(&ancestors(64)), ["owner/diary:day"]);
-    assert_eq!(reasons(&server, &ancestors(65))[0], "matchLimit");
+    assert_eq!(server.paths(&ancestors(65)), ["owner/diary:day"]);
+}
+
+#[test]
+fn a_date_is_searched_in_many_repositories() {
+    let git = Git::new("diary");
+    let server = Server::start();
+    commit_on(&git, "2020-01-10");
+    commit_on(&git, "2020-03-10");
+    for number in 0..66 {
+        let copy = git.path().with_file_name(number.to_string());
+        git.git(&["clone", "-q", "--bare", "--template=", ".", copy.to_str().unwrap()]);
+        let added = server.try_add(copy.to_str().unwrap(), &format!("many/r{number}")).unwrap();
+        assert!(added.status < 300, "{}", added.text());
+    }
+    assert_eq!(server.settled().len(), 66);
+    // Each query needs other old files than the one before it.
+    for (terms, count) in
+        [("rev:2020-02-01 absent", 0), ("rev:2020-02-01 2020-01", 66), ("rev:HEAD~1 2020-01", 66)]
+    {
+        let ran =
+            server.cli(&["search", "-l", "--require-complete", &format!("{terms} timeout:60s")]);
+        assert_eq!(ran.stdout.lines().count(), count, "{terms}: {ran:?}");
+        assert_eq!(ran.code, i32::from(count == 0), "{terms}: {ran:?}");
+    }
 }
 
 #[test]

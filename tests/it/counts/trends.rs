@@ -42,7 +42,7 @@ fn more_repositories_than_one_turn_has_are_added_up() {
     let counts = Vec::from_iter(rest["points"].as_array().unwrap().iter().map(|one| &one["count"]));
     assert_eq!(counts, vec![&json!(5); points.len() - 1]);
 
-    // Days with the same commit count once towards the limit of a search.
+    // A file that several days have counts once.
     let days = "oldcall (rev:2021-01-01 OR rev:2022-01-01 OR rev:2023-01-01 OR rev:2024-01-01)";
     let found = server.search(days, "").json();
     assert_eq!(

@@ -43,11 +43,17 @@ use crate::{CommitKey, IndexError};
 
 /// Maximum content of the temporary segments of one search.
 pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
+/// Maximum number of repositories in which one search looks for commits. Each may need a memory map for its segment.
+pub(crate) const MAX_SEARCH_REPOSITORIES: usize = 10_000;
+// The cache holds all that one search adds. Otherwise its cursor would expire at once, and a search that ran out of time
+// could not be continued.
 const MAX_CACHED_BYTES: u64 = 2 * MAX_SEARCH_BYTES;
-const MAX_CACHED_SEGMENTS: usize = 1_024;
-const MAX_CACHED_SNAPSHOTS: usize = 256;
+const MAX_CACHED_SEGMENTS: usize = MAX_SEARCH_REPOSITORIES + 2_000;
+const MAX_CACHED_SNAPSHOTS: usize = 2_048;
+/// Maximum sum of the repositories in the cached snapshots, each of which copies its shard's manifest.
+const MAX_CACHED_REPOSITORIES: usize = 1 << 19;
 const MAX_CACHED_VERDICTS: usize = 1 << 20;
-const MAX_CACHED_FILTERS: usize = 1_024;
+const MAX_CACHED_FILTERS: usize = MAX_SEARCH_REPOSITORIES;
 /// Time after which an unused segment or snapshot is dropped. Cursors expire with their snapshots.
 const MAX_IDLE: Duration = Duration::from_secs(600);
 /// Files per segment. A search that runs out of time leaves its finished segments to the next one.
@@ -163,6 +169,10 @@ impl Allowance {
         self.cancel.is_cancelled() || Instant::now() >= self.until
     }
 
+    pub(crate) fn time_left(&self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+
     fn is_exceeded(&self) -> bool {
         self.used.load(Ordering::Relaxed) + self.building.load(Ordering::Relaxed) > MAX_SEARCH_BYTES
     }
@@ -233,9 +243,14 @@ impl Cache {
             self.snapshots.retain(|(.., snapshot)| snapshot.segment(oldest.entry.id).is_none());
             self.segments.pop_front();
         }
-        while let Some((used, ..)) = self.snapshots.front()
-            && (self.snapshots.len() > MAX_CACHED_SNAPSHOTS || used.elapsed() > MAX_IDLE)
+        let sizes = self.snapshots.iter().map(|(.., one)| one.manifest.repositories.len());
+        let mut repositories: usize = sizes.sum();
+        while let Some((used, _, oldest)) = self.snapshots.front()
+            && (repositories > MAX_CACHED_REPOSITORIES
+                || self.snapshots.len() > MAX_CACHED_SNAPSHOTS
+                || used.elapsed() > MAX_IDLE)
         {
+            repositories -= oldest.manifest.repositories.len();
             self.snapshots.pop_front();
         }
         let mut verdicts: usize = self.verdicts.iter().map(|(.., some)| some.len()).sum();
@@ -339,6 +354,7 @@ impl PastRevisions {
         let mut snapshot = base.clone();
         snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
         for one in wanted {
+            let used_before = allowance.used.load(Ordering::Relaxed);
             let added = match needs {
                 Needs::Files => self.add_files(&mut snapshot, one, allowance, filter, false),
                 Needs::Definitions => self.add_files(&mut snapshot, one, allowance, filter, true),
@@ -347,6 +363,9 @@ impl PastRevisions {
             match added {
                 Ok(()) => add_names(&mut snapshot, one),
                 Err(refusal) => {
+                    // The search does not use this repository's segments, so the next repositories get their bytes.
+                    allowance.used.store(used_before, Ordering::Relaxed);
+                    allowance.building.store(0, Ordering::Relaxed);
                     key.commits.retain(|(id, _)| *id != one.repository.id);
                     refuse(&one.repository, refusal);
                 }

@@ -22,7 +22,7 @@ use super::tally::{Counter, Sum, add_gaps, matches_of, notice, one_value};
 const MANY_DAYS: usize = 96;
 /// For a long query, and for a single repository, which then gets at least its newest days in time.
 const FEW_DAYS: usize = 32;
-/// Number of commits that a node searches at once.
+/// Maximum number of commits in one search. Nodes of 0.6.0 refuse more.
 const MAX_COMMITS: usize = 3_200;
 /// Repositories of the first turn.
 const FIRST_TURN: usize = 16;

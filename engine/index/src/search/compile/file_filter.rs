@@ -1,7 +1,8 @@
 //! Tests a query on a file that is in no segment, to tell whether the file is worth indexing.
 
 use aeterna_query::ValueOf;
-use aeterna_query::tree::Filter;
+use aeterna_query::past::is_dated;
+use aeterna_query::tree::{Filter, ResultType};
 use aeterna_syntax::languages::{Language, is_vendored, name_allows};
 
 use super::query::{Atom, Compiled, CompiledFilter, Expr};
@@ -56,6 +57,16 @@ fn is_of_text(atom: &Atom) -> bool {
     (atom.in_content || atom.in_path) && atom.field.is_none() && !is_shape
 }
 
+/// Returns whether a file that does not match by its own path and text can still change the answer.
+fn needs_all_files(query: &Compiled, request: &SearchRequest) -> bool {
+    // A submodule may be pinned at the same commit, and its files then have other paths.
+    let has_mounts = request.submodules.as_ref().is_some_and(|scope| !scope.mounts.is_empty());
+    has_mounts
+        || query.dependencies
+        || query.question.is_some()
+        || matches!(query.options.result_type, ResultType::Repository)
+}
+
 pub(crate) struct QueryFilter<'a> {
     atoms: &'a [Atom],
     condition: Condition,
@@ -64,10 +75,15 @@ pub(crate) struct QueryFilter<'a> {
 }
 
 impl<'a> QueryFilter<'a> {
-    /// Returns a filter if the query counts by revision. Any other search indexes all files of its commit, as further
-    /// searches there are likely. Dependencies are read from several files together.
+    /// Returns a filter if the query counts by revision or names a date, as it then reads many commits. Any other search
+    /// indexes all files of its commit, as further searches there are likely.
     pub(crate) fn new(query: &'a Compiled, request: &SearchRequest) -> Option<Self> {
-        if query.counted != Some(ValueOf::Revision) || query.dependencies {
+        let has_date = query
+            .filters
+            .iter()
+            .any(|filter| matches!(filter, CompiledFilter::Revision(_, name) if is_dated(name)));
+        let reads_many_commits = has_date || query.counted == Some(ValueOf::Revision);
+        if !reads_many_commits || needs_all_files(query, request) {
             return None;
         }
         let condition = Condition::new(query, &query.expr);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_query::past::is_past;
-use aeterna_query::{About, ParseOptions, PastRevision, ValueOf};
+use aeterna_query::{About, ParseOptions, PastRevision};
 
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
@@ -17,16 +17,12 @@ use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
 use crate::shard::past::{
-    Allowance, FileFilter, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted,
+    Allowance, FileFilter, MAX_SEARCH_BYTES, MAX_SEARCH_REPOSITORIES, Needs, PastRevisions,
+    Refusal, Wanted,
 };
 
-/// Maximum number of repositories in which a node looks for a commit.
-const MAX_LOOKUPS: usize = 2_000;
-/// Maximum number of different commits that a node searches at once.
-const MAX_COMMITS: usize = 64;
-/// The same for a search that counts matches by revision, which asks for many dates of each repository.
-const MAX_COUNTED_COMMITS: usize = 3_200;
-const MAX_COUNTED_NAMES: usize = 128;
+/// Number of repositories whose mirrors are open at once.
+const BATCH_REPOSITORIES: usize = 512;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
 const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
@@ -45,33 +41,58 @@ const TURNED_OFF: &str = "this server searches only indexed branches and tags, a
 
 /// Adds the commits to the snapshots, and returns the reasons why some are missing. A cursor's snapshots are not
 /// changed, as the first page has added the commits to them.
+///
+/// Each batch of repositories is finished before the next one starts, so a limit leaves out only the last ones.
 pub(crate) fn add_commits(
     past: &PastRevisions,
     query: &Compiled,
     request: &SearchRequest,
     pinned: &mut Pinned,
 ) -> Vec<Gap> {
+    let names = names(query);
+    if names.is_empty() {
+        return Vec::new();
+    }
     let mut lookup = Lookup::new(past, query, request);
-    let wanted = lookup.commits(request, &pinned.snapshots);
-    let Lookup { allowance, mut gaps, .. } = lookup;
+    let indexed = pinned.snapshots.clone();
+    let selected = lookup.repositories(request, &indexed, &names);
     let filter = QueryFilter::new(query, request);
     let filter = filter.as_ref().map(|filter| filter as &dyn FileFilter);
-    for (place, wanted) in wanted {
-        if request.cursor.is_some() {
-            let message = "the first page lacked this commit of these repositories; search again";
-            for one in &wanted {
-                gaps.add(GapReason::IndexStale, message, &one.repository.name);
+    for mut remaining in selected.chunk_by(|a, b| a.place == b.place) {
+        let place = remaining[0].place;
+        while !remaining.is_empty() {
+            let wanted = lookup.resolve_batch(&mut remaining, &names);
+            if wanted.is_empty() {
+                continue;
             }
-            continue;
+            let gaps = &mut lookup.gaps;
+            if query.asks_for_changes() {
+                let message = "`author:` and dates of changes apply only to indexed revisions; leave \
+                    them out, or search the history with `type:diff`";
+                for name in &names {
+                    gaps.add(GapReason::MatchLimit, message, name);
+                }
+                return lookup.gaps.0;
+            }
+            if request.cursor.is_some() {
+                let message =
+                    "the first page lacked this commit of these repositories; search again";
+                for one in &wanted {
+                    gaps.add(GapReason::IndexStale, message, &one.repository.name);
+                }
+                continue;
+            }
+            let shard = pinned.shards[place].number();
+            let refuse =
+                &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
+            let base = (shard, &*pinned.snapshots[place]);
+            let snapshot =
+                past.extend(base, &wanted, (&lookup.allowance, needs(query)), filter, refuse);
+            pinned.cursor.shards[place] = (shard, snapshot.state());
+            pinned.snapshots[place] = snapshot;
         }
-        let shard = pinned.shards[place].number();
-        let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
-        let base = (shard, &*pinned.snapshots[place]);
-        let snapshot = past.extend(base, &wanted, (&allowance, needs(query)), filter, refuse);
-        pinned.cursor.shards[place] = (shard, snapshot.state());
-        pinned.snapshots[place] = snapshot;
     }
-    gaps.0
+    lookup.gaps.0
 }
 
 fn needs(query: &Compiled) -> Needs {
@@ -137,71 +158,58 @@ impl<'a> Lookup<'a> {
         past.extend(base, &wanted, (allowance, needs(query)), None, refuse)
     }
 
-    /// Returns the commits to add, by the index of their snapshot.
-    fn commits(
+    /// Returns the repositories in which to look for the names, in the order of their snapshots.
+    fn repositories<'s>(
         &mut self,
         request: &SearchRequest,
-        snapshots: &[Arc<Snapshot>],
-    ) -> BTreeMap<usize, Vec<Wanted>> {
-        let names = names(self.query);
-        let mut all: BTreeMap<usize, Vec<Wanted>> = BTreeMap::new();
-        if names.is_empty() {
-            return all;
-        }
+        snapshots: &'s [Arc<Snapshot>],
+        names: &BTreeSet<&str>,
+    ) -> Vec<Selected<'s>> {
         // Each repository decides for itself, so that the answer does not depend on which others are on this node.
         let lacks_name = |one: &Selected| {
             !one.state.revisions.is_empty() && names.iter().any(|name| lacks(one, name))
         };
-        let selected = selected(self.query, &request.visible, snapshots, lacks_name);
+        let mut selected = selected(self.query, &request.visible, snapshots, lacks_name);
         if selected.is_empty() {
-            return all;
+            return selected;
         }
         if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
             for name in names.iter().filter(|name| is_past(name)) {
                 self.gaps.add(GapReason::RevisionNotIndexed, TURNED_OFF, name);
             }
-            return all;
+            return Vec::new();
         }
-        if selected.len() > MAX_LOOKUPS {
+        if selected.len() > MAX_SEARCH_REPOSITORIES {
             let message = format!(
-                "a commit or tag that is not indexed is looked for in at most {MAX_LOOKUPS} \
-                 repositories; select fewer with `repo:`"
+                "a revision that is not indexed is searched in at most {MAX_SEARCH_REPOSITORIES} \
+                 repositories of a node; select the rest with `repo:`"
             );
-            return self.refuse(&message, &names);
-        }
-        let is_counted =
-            self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COUNTED_NAMES;
-        let (mut count, most) = (0, if is_counted { MAX_COUNTED_COMMITS } else { MAX_COMMITS });
-        for one in selected {
-            let wanted = match self.resolve(one, &names) {
-                Ok(Some(wanted)) => wanted,
-                Ok(None) => continue,
-                Err(why) => {
-                    self.gaps.refuse(self.query, &one.state.info, why);
-                    continue;
-                }
-            };
-            count += BTreeSet::from_iter(wanted.commits.values()).len();
-            if count > most {
-                let message = format!(
-                    "at most {most} commits that are not indexed are searched at once; \
-                     select fewer repositories with `repo:`"
-                );
-                return self.refuse(&message, &names);
+            for one in selected.drain(MAX_SEARCH_REPOSITORIES..) {
+                self.gaps.add(GapReason::MatchLimit, &message, &one.state.info.name);
             }
-            all.entry(one.place).or_default().push(wanted);
         }
-        if count > 0 && self.query.asks_for_changes() {
-            let message = "`author:` and dates of changes apply only to indexed revisions; leave \
-                them out, or search the history with `type:diff`";
-            return self.refuse(message, &names);
-        }
-        all
+        selected
     }
 
-    fn refuse(&mut self, message: &str, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
-        names.iter().for_each(|name| self.gaps.add(GapReason::MatchLimit, message, name));
-        BTreeMap::new()
+    /// Takes at least one repository from `remaining`, and returns the commits that were found. It stops when half of the
+    /// remaining time has passed, so that their files can still be read.
+    fn resolve_batch(
+        &mut self,
+        remaining: &mut &[Selected<'_>],
+        names: &BTreeSet<&str>,
+    ) -> Vec<Wanted> {
+        let until = Instant::now() + self.allowance.time_left() / 2;
+        let mut batch = Vec::new();
+        while let Some(one) = remaining.split_off_first() {
+            match self.resolve(*one, names) {
+                Ok(wanted) => batch.extend(wanted),
+                Err(why) => self.gaps.refuse(self.query, &one.state.info, why),
+            }
+            if batch.len() == BATCH_REPOSITORIES || Instant::now() >= until {
+                break;
+            }
+        }
+        batch
     }
 
     /// Looks for the names that a repository has not indexed in its history. Returns `None` if it certainly has none.
