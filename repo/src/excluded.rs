@@ -98,16 +98,21 @@ impl Excluded {
     }
 
     pub(crate) fn has(&self, path: &[u8]) -> bool {
+        !path.is_empty() && (self.is_ignored(path) || self.is_chosen(path))
+    }
+
+    /// Returns whether an operator's pattern excludes a path.
+    pub(crate) fn is_chosen(&self, path: &[u8]) -> bool {
+        let is_folder = path.ends_with(b"/");
+        let name = OsStr::from_bytes(path.strip_suffix(b"/").unwrap_or(path));
         // The matcher panics on an absolute path, which no tree has.
-        let by_pattern = || {
-            !path.starts_with(b"/")
-                && self
-                    .patterns
-                    .matched_path_or_any_parents(OsStr::from_bytes(path), false)
-                    .is_ignore()
-        };
-        !path.is_empty()
-            && (self.ignore_file.as_ref().is_some_and(|regex| regex.is_match(path)) || by_pattern())
+        !path.starts_with(b"/")
+            && self.patterns.matched_path_or_any_parents(name, is_folder).is_ignore()
+    }
+
+    /// Returns whether [`IGNORE_FILE`] excludes a path.
+    pub(crate) fn is_ignored(&self, path: &[u8]) -> bool {
+        self.ignore_file.as_ref().is_some_and(|regex| regex.is_match(path))
     }
 
     /// Removes the changes of excluded files from a commit.
@@ -159,10 +164,12 @@ pub(crate) fn owner_of_exclusions(record: &Record) -> RepositoryId {
     code_of_pull_requests(&record.repository.url).unwrap_or_else(|| record.info().whole())
 }
 
-/// Returns whether a repository's indexed files were selected by other patterns than these.
+/// Returns whether a repository's indexed files were selected by other patterns than these, or its ignored files were
+/// not recorded.
 pub(crate) fn has_other_exclusions(shard: &Shard, id: RepositoryId, patterns: &[String]) -> bool {
     let held = shard.exclusions(id);
-    shard.is_indexed(id) && (held.rules.patterns != patterns || held.files_pending)
+    let is_unrecorded = !held.rules.ignore_file.is_empty() && shard.ignored_files(id).is_none();
+    shard.is_indexed(id) && (held.rules.patterns != patterns || held.files_pending || is_unrecorded)
 }
 
 #[cfg(test)]

@@ -119,9 +119,9 @@ pub use shard::pull_requests::{PullRequest, PullRequests};
 pub use shard::tally::RepositoryTally;
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
-    Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,
-    MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
-    ShardStats, Sharing, Snapshot, StoredCommits, Updates,
+    Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, IgnoredFiles,
+    IgnoredPaths, LastChange, MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent,
+    OmittedFile, Shard, ShardSet, ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
 pub use shard::{
     ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch, StoredFile,

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::commits::Coverage;
 use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
+use super::ignored_files::IgnoredFiles;
 use super::pull_requests::PullRequests;
 use crate::IndexError;
 use crate::document::{BranchKind, ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
@@ -79,6 +80,8 @@ pub(crate) struct RepositoryState {
     #[serde(default, skip_serializing_if = "Exclusions::is_default")]
     pub(crate) exclusions: Exclusions,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ignored_files: Option<Arc<IgnoredFiles>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) owners_file: Option<OwnersFile>,
     /// The archive that has its commits, while the index of commits does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -100,6 +103,7 @@ impl RepositoryState {
             history: None,
             coverage: None,
             exclusions: Exclusions::default(),
+            ignored_files: None,
             owners_file: None,
             history_archive: None,
             pull_requests: None,

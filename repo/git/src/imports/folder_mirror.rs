@@ -140,7 +140,7 @@ impl FolderMirror {
     }
 
     /// Returns those of the `entries` that a working tree's HEAD has, each with the paths of the files, links and
-    /// submodules at or below it. An entry is left out if that would make more than `limit` paths; hidden ones come first.
+    /// submodules at or below it. An entry gets none if that would make more than `limit` paths; hidden ones come first.
     pub fn committed_in(
         &self,
         git: &LocalSource,
@@ -176,10 +176,9 @@ impl FolderMirror {
         }
         committed.sort_by_key(|(is_hidden, ..)| !*is_hidden);
         for (_, path, entry) in committed {
-            if let Some(paths) = paths_in(&mut trees, &path, entry, limit)? {
-                limit -= paths.len();
-                found.insert(path, paths);
-            }
+            let paths = paths_in(&mut trees, &path, entry, limit)?.unwrap_or_default();
+            limit -= paths.len();
+            found.insert(path, paths);
         }
         Ok(found)
     }

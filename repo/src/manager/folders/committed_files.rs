@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Maximum number of these files in a working tree.
 pub(crate) const MAX_FILES: usize = 10_000;
+const IGNORE_FILES: [&str; 2] = [".ignore", ".rgignore"];
 
 #[derive(Default)]
 pub(crate) struct CommittedFiles {
@@ -34,6 +35,29 @@ pub(crate) fn excluded_in(folder: &Folder) -> BTreeSet<Vec<u8>> {
         .filter(|(_, kind)| *kind == Unlisted::Excluded)
         .map(|(path, _)| path)
         .collect()
+}
+
+/// Returns the places of the `.ignore` and `.rgignore` files that apply to a path.
+pub(super) fn ignore_files_above(path: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    let ends = (0..=path.len()).filter(move |end| *end == 0 || path[end - 1] == b'/');
+    ends.flat_map(move |end| IGNORE_FILES.map(|name| [&path[..end], name.as_bytes()].concat()))
+}
+
+/// Removes the entries that have too many files to be indexed, and returns them. Folders get a final `/`.
+pub(super) fn take_oversized(
+    root: &Path,
+    paths: &mut BTreeMap<Vec<u8>, Vec<Vec<u8>>>,
+) -> Vec<Vec<u8>> {
+    let mut oversized = Vec::new();
+    for (entry, _) in paths.iter().filter(|(_, below)| below.is_empty()) {
+        let mut entry = entry.clone();
+        if root.join(OsStr::from_bytes(&entry)).is_dir() {
+            entry.push(b'/');
+        }
+        oversized.push(entry);
+    }
+    paths.retain(|_, below| !below.is_empty());
+    oversized
 }
 
 fn hash(paths: &BTreeSet<Vec<u8>>) -> u64 {
@@ -65,6 +89,13 @@ impl CommittedFiles {
         self.unsettled.is_empty()
             && self.excluded == hash(excluded)
             && self.found == find(root, &self.paths, max_bytes)
+    }
+
+    /// Returns the files that `.ignore` or `.rgignore` excludes. This blocks.
+    pub(super) fn ignored(&self, root: &Path) -> Vec<Vec<u8>> {
+        let mut is_ignored = ignored_without_git_in(root);
+        let left_out = self.found.iter().filter(|(_, stamp)| stamp.is_none());
+        left_out.map(|(path, _)| path.clone()).filter(|path| is_ignored(path)).collect()
     }
 
     pub(crate) fn has(&self, path: &[u8]) -> bool {

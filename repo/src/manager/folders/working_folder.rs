@@ -53,6 +53,8 @@ pub(crate) struct Version {
     pub(crate) generation: u64,
     files: u64,
     pub(crate) committed: CommittedFiles,
+    /// The committed files and folders that committed ignore files keep out of the index.
+    pub(crate) ignored: Vec<Vec<u8>>,
     /// The refs of the folder's repository at that time.
     pub(crate) refs: Option<RefSnapshot>,
     /// The `CODEOWNERS` at that time, if it is hidden or ignored.
@@ -323,9 +325,21 @@ impl WorkingFolder {
             listed.map_err(|error| self.unreadable(&error))?;
         let paths =
             git.map(|git| mirror.committed_in(git, &excluded, committed_files::MAX_FILES, context));
-        let paths = paths.transpose()?.unwrap_or_default();
+        let mut paths = paths.transpose()?.unwrap_or_default();
+        let oversized = committed_files::take_oversized(&self.root, &mut paths);
         let committed =
             CommittedFiles::examine(&self.root, &excluded, paths, self.options.max_bytes);
+        let mut ignored = committed.ignored(&self.root);
+        if let Some(git) = git.filter(|_| !ignored.is_empty()) {
+            // An ignore file that is not committed is the user's own choice.
+            let places: BTreeSet<Vec<u8>> =
+                ignored.iter().flat_map(|path| committed_files::ignore_files_above(path)).collect();
+            let pushed = mirror.committed_in(git, &places, 0, context)?;
+            ignored.retain(|path| {
+                committed_files::ignore_files_above(path).any(|place| pushed.contains_key(&place))
+            });
+        }
+        ignored.extend(oversized);
         let none = CommittedFiles::default();
         committed.add_changes(base.map_or(&none, |base| &base.committed), &mut changed);
         committed.narrow(&mut unlisted);
@@ -344,7 +358,7 @@ impl WorkingFolder {
         }
         let files = files + committed.files().count() as u64 - snapshot.vanished;
         let refs = git.map(|git| git.refs().clone());
-        Ok(Version { snapshot, generation, files, committed, refs, owners })
+        Ok(Version { snapshot, generation, files, committed, ignored, refs, owners })
     }
 
     pub(crate) fn unreadable(&self, error: &FolderError) -> GitError {

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_files::text::decode_leniently;
 use aeterna_index::{
-    Applied, BranchKind, ExclusionRules, IndexError, OmitReason, OmittedContent, OwnersFile, Part,
-    ProgressSink, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard, Updates,
+    Applied, BranchKind, ExclusionRules, IgnoredFiles, IndexError, OmitReason, OmittedContent,
+    OwnersFile, Part, ProgressSink, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard,
+    Updates,
 };
 use aeterna_repo_model::kind::Kind;
 use gix::hash::ObjectId;
@@ -133,6 +134,7 @@ impl Indexer<'_> {
             entries: 0,
             applied: Applied::default(),
         };
+        let has_ignore_file = !rules.ignore_file.is_empty();
         let has_new_rules = pending.record(rules)?;
         pending.record_owners(match pulls {
             Some(pulls) => pulls.owners.clone(),
@@ -179,13 +181,25 @@ impl Indexer<'_> {
             return Err(error.into());
         }
         notices.extend(truncate_notices(unreadable));
-        if self.may_defer && pending.entries <= batches::MAX_FILES && shard.revisions(id).is_none()
-        {
+        let ignored = if mirror.is_of_folders() {
+            self.ignored_in_folders(&shard, &selected, &excluded)
+        } else if !has_ignore_file {
+            None
+        } else if pulls.is_some() {
+            // Searches of pull requests go by the globs.
+            Some(IgnoredFiles::new())
+        } else {
+            let known = shard.ignored_files(id).filter(|_| !whole);
+            Some(self.ignored_in_commits(&objects, &selected, &excluded, known.as_deref())?)
+        };
+        let is_small = pending.entries <= batches::MAX_FILES;
+        if self.may_defer && is_small && ignored.is_none() && shard.revisions(id).is_none() {
             let deferred = Some(pending.take());
             return Ok(Outcome { applied: Applied::default(), deferred, part, notices });
         }
         // Apply an empty update too, as it registers empty repositories and changed names.
         pending.flush()?;
+        shard.set_ignored_files(id, ignored)?;
         if has_new_rules {
             shard.change_exclusions(id, |exclusions| exclusions.files_pending = false)?;
         }

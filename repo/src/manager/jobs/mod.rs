@@ -5,6 +5,7 @@ mod batches;
 mod fetching;
 mod follow_up;
 mod history_archive;
+mod ignored_files;
 mod indexing;
 mod job;
 mod parts;
