@@ -153,7 +153,7 @@ pub struct Repository {
     /// Why only the administrator token finds the repository, if the forge that decides does not list its URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hidden: Option<String>,
-    /// For how long its updates or its connection have failed, if that is longer than `search.stale_after_seconds`.
+    /// For how long its updates or its connection have failed or waited, if the repository is stale.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<String>,
     /// Whether it is no longer followed.

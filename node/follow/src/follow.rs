@@ -74,6 +74,9 @@ impl Forges {
                     Ok(()) => {}
                 }
             }
+            if page.iter().any(|(_, pending)| !pending.is_added) {
+                self.manager.refresh_gaps();
+            }
             after = page.into_iter().next_back().map(|(_, pending)| pending);
             if is_last {
                 return outcome;

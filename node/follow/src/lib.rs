@@ -254,7 +254,7 @@ impl Forges {
     /// Fetches a repository after a push. An unknown repository may be new, and is looked up.
     async fn on_push(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
         match self.manager.catalog().repository_of(connection, forge_id).await? {
-            Some(id) => self.sync_for(connection, id, id).await,
+            Some(id) => self.sync_for(connection, id, id).await.map(drop),
             None => self.on_change(connection, forge_id).await,
         }
     }
@@ -285,7 +285,7 @@ impl Forges {
             catalog.record_issue_notification(connection, forge_id, number).await?;
         }
         match catalog.repository_of(connection, forge_id).await? {
-            Some(code) => self.sync_for(connection, code, id).await,
+            Some(code) => self.sync_for(connection, code, id).await.map(drop),
             None => Ok(()),
         }
     }
@@ -322,7 +322,9 @@ impl Forges {
         let Some(repository) = self.current(id).await? else { return Ok(()) };
         if !self.is_here(id) {
             // The node that owns the repository finds the job in the catalog.
-            return Ok(self.manager.catalog().request_job(id, JobKind::Sync).await?);
+            let catalog = self.manager.catalog();
+            catalog.request_job(id, JobKind::Sync).await?;
+            return Ok(catalog.note_push(id).await?);
         }
         match self.manager.for_tenant(&repository.tenant).sync(id).await {
             // Restoring the repository fetches it anyway, and one that was just removed needs no fetch.

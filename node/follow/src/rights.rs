@@ -161,18 +161,24 @@ impl Forges {
     }
 
     /// Fetches `id`, which is the repository `code` or its issues, if the policies let the connection's owner sync `code`.
+    /// Otherwise it makes `id` stale, and returns false.
     pub(super) async fn sync_for(
         &self,
         connection: Uuid,
         code: RepositoryId,
         id: RepositoryId,
-    ) -> Result<(), ManagerError> {
+    ) -> Result<bool, ManagerError> {
         let rights = self.rights_of(connection).await?;
-        let Some(repository) = self.current(code).await? else { return Ok(()) };
-        match rights.policies_allow(Action::SyncRepository, attributes_of(&repository)) {
-            true => self.sync(id).await,
-            false => Ok(()),
+        let Some(repository) = self.current(code).await? else { return Ok(true) };
+        if !rights.policies_allow(Action::SyncRepository, attributes_of(&repository)) {
+            // Another connection may be allowed to fetch it.
+            if self.manager.catalog().linked_entries(code).await?.len() == 1 {
+                self.manager.note_refused_update(id).await?;
+            }
+            return Ok(false);
         }
+        self.sync(id).await?;
+        Ok(true)
     }
 
     /// Checks that a URL does not lead to a repository that the policies hide from a caller who adds it: the copy would have

@@ -100,7 +100,10 @@ impl Forges {
             {
                 // Schedule the fetch before storing the time of the push. After a crash in
                 // between, it is scheduled again.
-                self.sync_for(connection.id, id, id).await?;
+                let is_scheduled = self.sync_for(connection.id, id, id).await?;
+                if !is_scheduled {
+                    now.pushed.clone_from(&known.connected.pushed);
+                }
             }
             let is_pending = described.is_none_or(|known| !is_followed(known, &now));
             let known = known.as_ref().map(|known| &known.connected);
@@ -117,6 +120,7 @@ impl Forges {
         }
         if !problems.is_empty() {
             catalog.record_problems(connection.id, &problems).await?;
+            self.manager.refresh_gaps();
         }
         self.changed.notify_one();
         Ok(())

@@ -84,6 +84,7 @@ pub use forges::excluded::{ForgeEntry, LinkedEntry};
 pub use forges::forge_repositories::{
     ForgeProblem, ForgeRepository, PendingRepository, TrackedRepository,
 };
+pub use forges::unsearched::UnsearchedEntry;
 pub use people::account_links::{AccountLink, ForgeReader, LinkSource, forge_name};
 pub use people::audit::{AuditPage, UnreadableRecord};
 pub use people::sign_ins::{PersonRecord, SignedOut};

@@ -378,7 +378,7 @@ fn random_change(random: &mut Random) -> String {
         29 | 30 => replace("issues", &format!("#{}#", 1_000 * forge + number)),
         31 => replace(
             "issue_readers",
-            &format!("'[\"{name}\"]', NULL, '[\"bob\"]', NULL, NULL, NULL, NULL, NULL"),
+            &format!("'[\"{name}\"]', NULL, '[\"bob\"]', NULL, NULL, NULL, NULL, NULL, NULL"),
         ),
         32 => replace("accounts", &format!("'{name}', 0")),
         33 => format!(

@@ -12,7 +12,7 @@ const PAGES_FOR_EACH: i64 = 10;
 const PAGES_FOR_EACH_FAILURE: i64 = 40;
 
 /// Parts of the statements that run all the time: the look for work, and the list of failures.
-const PERIODIC: [&str; 2] = ["AS has_event_checks", "AS of_connection"];
+const PERIODIC: [&str; 2] = ["AS has_event_checks", "AS is_of_connection"];
 const MAX_PERIODIC_PAGES: i64 = 100;
 /// Parts of the statements that concern one repository, or the changed ones.
 const OF_ONE: [&str; 4] = ["r.id = $1", "WHERE id = $1", "repository_id = $1", "r.changed > $2"];

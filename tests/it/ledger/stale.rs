@@ -83,7 +83,7 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
     assert_eq!(gate(), 2);
     forge.host.cut(false);
     succeeded(&server.cli(&["repo", "sync", "acme/app", "--wait"]));
-    assert_eq!(gate(), 1);
+    soon("the gate passes", || gate() == 1);
 }
 
 #[test]

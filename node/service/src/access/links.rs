@@ -61,7 +61,7 @@ impl LinkOptions {
         })
     }
 
-    fn reader_on(&self, caller: &Actor, forge: &str) -> Reader {
+    pub(super) fn reader_on(&self, caller: &Actor, forge: &str) -> Reader {
         let mut reader = caller.reader();
         reader.is_login |= self.same_names.contains(forge);
         reader

@@ -29,6 +29,7 @@ mod roles;
 mod sessions;
 mod settings;
 mod sign_in;
+mod unsearched;
 mod visitors;
 
 use std::collections::{HashMap, HashSet};

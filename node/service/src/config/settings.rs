@@ -423,9 +423,9 @@ settings! {
     /// reuses connections.
     idle_timeout_seconds: u64 = 620, "http.idle_timeout_seconds", "AETERNA_HTTP_IDLE_TIMEOUT_SECONDS", Some((1, 86_400));
 
-    /// Seconds for which the updates of a repository may fail before answers call it [stale](repositories.md#stale-repositories);
-    /// 0 means never.
-    stale_after_seconds: u64 = 86_400, "search.stale_after_seconds", "AETERNA_SEARCH_STALE_AFTER_SECONDS", Some((0, 31_536_000));
+    /// Seconds for which the updates of a repository may fail or wait before answers call it
+    /// [stale](repositories.md#stale-repositories). A refused fetch counts at once; 0 means never.
+    stale_after_seconds: u64 = 120, "search.stale_after_seconds", "AETERNA_SEARCH_STALE_AFTER_SECONDS", Some((0, 31_536_000));
 
     /// Name the tenants in the metrics of `operations.listen`. Otherwise, all tenants but `default` are added up.
     operations_tenant_names: bool = false, "operations.tenant_names", "AETERNA_OPERATIONS_TENANT_NAMES", None;

@@ -104,6 +104,7 @@ migrations! {
     "20270115000040_sign_in_grants",
     "20270115000050_hidden_and_excluded",
     "20270116000024_new_on_forge",
+    "20270116000070_known_gaps",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

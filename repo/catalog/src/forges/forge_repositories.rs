@@ -208,7 +208,7 @@ impl Catalog {
         let ForgeRepository { topics, description, .. } = &done.connected;
         let sql = "UPDATE codesearch_connected SET repository_id = $3, is_added = ($3 IS NOT NULL), is_own = $4, \
              excluded_key = CASE WHEN $3 IS NULL THEN excluded_key END, \
-             failure = $5, refused_id = NULL, pending = NOT \
+             failure = $5, has_failed = ($5 IS NOT NULL), refused_id = NULL, pending = NOT \
              (name = $6 AND url = $7 AND public = $8 AND fork = $9 AND archived = $10 AND wanted = $11 \
               AND topics = $12 AND description = $13 AND request = $14) \
              WHERE connection_id = $1 AND forge_id = $2";
@@ -244,7 +244,7 @@ impl Catalog {
         refused: Option<RepositoryId>,
     ) -> Result<(), CatalogError> {
         let ForgeRepository { forge_id, public, wanted, topics, .. } = &pending.connected;
-        let sql = "UPDATE codesearch_connected SET failure = $3, refused_id = $4, \
+        let sql = "UPDATE codesearch_connected SET failure = $3, has_failed = TRUE, refused_id = $4, \
              pending = NOT (public = $5 AND wanted = $6 AND topics = $7 AND request = $8), \
              repository_id = (SELECT r.id FROM codesearch_repositories r \
                WHERE r.id = codesearch_connected.repository_id AND r.removed_at IS NULL), \

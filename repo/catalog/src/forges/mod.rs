@@ -17,3 +17,4 @@ mod permission_choice;
 mod poll_pauses;
 mod pull_requests;
 pub mod resolver;
+pub(crate) mod unsearched;

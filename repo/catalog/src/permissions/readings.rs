@@ -17,6 +17,7 @@ mod store;
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_repo_boxed::boxed;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 pub use self::doubts::Doubt;
@@ -46,6 +47,13 @@ pub struct Reading {
     pub pull_requests: Option<BTreeSet<String>>,
     /// The sets that also read, besides the repository's teams; `None` if the lists have all readers.
     pub sets: Option<Vec<String>>,
+}
+
+/// The last readers of a repository's code before the forge refused the list. They are told that their answers lack it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FormerReaders {
+    pub(crate) members: Members,
+    pub(crate) sets: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -15,20 +15,28 @@ const MAX_FAILURES: i64 = 300_000;
 /// its connections and whether it is followed.
 ///
 /// The form leaves PostgreSQL no quadratic plan: every join has an equality, the union is computed once, and the first
-/// `EXISTS` skips its second half while all connections work.
+/// `EXISTS` skips its last part while all connections work.
 const FAILURES: &str = "WITH f AS MATERIALIZED ( \
-       SELECT f.repository_id AS id, f.since, f.indexed_at, 0 AS of_connection FROM codesearch_failures f \
+       SELECT f.repository_id AS id, f.since, f.indexed_at, f.is_refused, 'update' AS cause \
+       FROM codesearch_failures f \
        UNION ALL \
-       SELECT d.id, COALESCE(o.listed_at, o.created_at), d.indexed_at, 1 FROM codesearch_connections o \
+       SELECT q.id, CASE WHEN q.indexed_at > j.pushed_at THEN q.indexed_at ELSE j.pushed_at END, q.indexed_at, FALSE, 'push' \
+       FROM codesearch_jobs j CROSS JOIN codesearch_repositories q WHERE j.pushed_at <= $1 AND q.id = j.repository_id \
+       UNION ALL \
+       SELECT d.id, COALESCE(o.listed_at, o.created_at), d.indexed_at, o.last_error_code = 'forge-sign-in', 'connection' \
+       FROM codesearch_connections o \
        CROSS JOIN codesearch_connected c CROSS JOIN codesearch_repositories p \
        CROSS JOIN (VALUES (''), ('\u{1f}issues'), ('\u{1f}pull-requests')) k CROSS JOIN codesearch_repositories d \
        WHERE EXISTS (SELECT 1 FROM codesearch_connections WHERE last_error_code IS NOT NULL) \
-       AND o.last_error_code IS NOT NULL AND COALESCE(o.listed_at, o.created_at) <= $1 \
+       AND o.last_error_code IS NOT NULL \
+       AND (o.last_error_code = 'forge-sign-in' OR COALESCE(o.listed_at, o.created_at) <= $1) \
        AND c.connection_id = o.id AND c.wanted AND p.id = c.repository_id AND p.removed_at IS NULL \
        AND d.tenant = p.tenant || k.column1 AND d.name = p.name AND d.removed_at IS NULL AND d.part = 0 \
        AND NOT EXISTS (SELECT 1 FROM codesearch_connected e JOIN codesearch_connections w ON w.id = e.connection_id \
-         WHERE e.repository_id = p.id AND e.wanted AND (w.last_error_code IS NULL OR w.listed_at > $1))) \
-     SELECT r.id, n.id AS code, r.tenant, f.since, (f.of_connection = 1) AS is_of_connection FROM f \
+         WHERE e.repository_id = p.id AND e.wanted \
+         AND (w.last_error_code IS NULL OR w.last_error_code <> 'forge-sign-in' AND w.listed_at > $1))) \
+     SELECT r.id, n.id AS code, r.tenant, f.since, f.is_refused, (f.cause = 'connection') AS is_of_connection, \
+     (f.cause = 'push') AS is_of_push FROM f \
      CROSS JOIN codesearch_repositories r CROSS JOIN codesearch_repositories n \
      WHERE r.id = f.id AND r.removed_at IS NULL AND r.indexed_at = f.indexed_at \
      AND n.tenant = REPLACE(REPLACE(r.tenant, '\u{1f}issues', ''), '\u{1f}pull-requests', '') \
@@ -41,7 +49,7 @@ pub(crate) const KEEP_FAILURE: &str = "UPDATE codesearch_failures \
      SET indexed_at = (SELECT r.indexed_at FROM codesearch_repositories r WHERE r.id = $1) WHERE repository_id = $1";
 
 row! {
-    /// An indexed and followed repository whose updates fail.
+    /// An indexed and followed repository whose updates fail or are late.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct Failure {
         pub id: RepositoryId,
@@ -52,28 +60,42 @@ row! {
         pub since: i64,
         /// Whether its connections fail, rather than its own updates.
         pub is_of_connection: bool,
+        /// Whether a reported push waits for its indexing, which need not have failed.
+        pub is_of_push: bool,
+        /// Whether the remote has refused, so that waiting does not help.
+        pub is_refused: bool,
     }
 }
 
 #[boxed]
 impl Catalog {
-    /// Returns the failures, oldest first. Those of whole connections are included if they began by `connections_until`.
-    pub async fn update_failures(
-        &self,
-        connections_until: i64,
-    ) -> Result<Vec<Failure>, CatalogError> {
+    /// Returns the failures, oldest first. Waiting pushes and unreachable forges are included if they began by `until`.
+    pub async fn update_failures(&self, until: i64) -> Result<Vec<Failure>, CatalogError> {
         let action = "listing the failing repositories";
-        self.all(action, FAILURES, &[&connections_until, &MAX_FAILURES]).await
+        self.all(action, FAILURES, &[&until, &MAX_FAILURES]).await
     }
 
-    /// Records a failed update of an indexed repository, unless an earlier failure still lasts.
-    pub async fn begin_failure(&self, id: RepositoryId) -> Result<(), CatalogError> {
-        let sql = "INSERT INTO codesearch_failures (repository_id, since, indexed_at) \
-             SELECT r.id, $2, r.indexed_at FROM codesearch_repositories r \
-             WHERE r.id = $1 AND r.indexed_at IS NOT NULL AND NOT EXISTS \
-               (SELECT 1 FROM codesearch_failures f WHERE f.repository_id = r.id AND f.indexed_at = r.indexed_at) \
-             ON CONFLICT (repository_id) DO UPDATE SET since = excluded.since, indexed_at = excluded.indexed_at";
-        self.execute("recording a failed update", sql, &[&id.0, &now()]).await.map(drop)
+    /// Records a failed update of an indexed repository. An earlier failure that still lasts keeps its time.
+    pub async fn begin_failure(
+        &self,
+        id: RepositoryId,
+        is_refused: bool,
+    ) -> Result<(), CatalogError> {
+        let sql = "INSERT INTO codesearch_failures AS f (repository_id, since, indexed_at, is_refused) \
+             SELECT r.id, $2, r.indexed_at, $3 FROM codesearch_repositories r \
+             WHERE r.id = $1 AND r.indexed_at IS NOT NULL \
+             ON CONFLICT (repository_id) DO UPDATE SET indexed_at = excluded.indexed_at, \
+             since = CASE WHEN f.indexed_at = excluded.indexed_at THEN f.since ELSE excluded.since END, \
+             is_refused = CASE WHEN f.indexed_at = excluded.indexed_at AND f.is_refused THEN TRUE ELSE excluded.is_refused END";
+        self.execute("recording a failed update", sql, &[&id.0, &now(), &is_refused])
+            .await
+            .map(drop)
+    }
+
+    /// Records that the job of a repository has a push to fetch. Call it after the job was requested.
+    pub async fn note_push(&self, id: RepositoryId) -> Result<(), CatalogError> {
+        let sql = "UPDATE codesearch_jobs SET pushed_at = $2 WHERE repository_id = $1 AND pushed_at IS NULL";
+        self.execute("recording a push", sql, &[&id.0, &now()]).await.map(drop)
     }
 
     /// Lets a failure last after an indexing that has brought only a part of the update.

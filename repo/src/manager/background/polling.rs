@@ -18,6 +18,7 @@ use crate::catalog::{Catalog, Fence, JobKind, PollTarget, host_in, now};
 use crate::collection::is_of_pull_requests;
 use crate::git::{self, RemoteUrl};
 use crate::manager::sources::{documents, pull_requests};
+use crate::manager::state::git_remotes::UNREACHABLE_CODES;
 use crate::manager::state::git_remotes::{ACCESS_DENIED_CODES, KnownForges};
 use crate::manager::state::inner::Inner;
 use crate::manager::state::stamps::RefsStamp;
@@ -28,8 +29,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const LIST_INTERVAL: Duration = Duration::from_secs(3600);
 const BATCH_SIZE: usize = 500;
 const MAX_CONCURRENT_POLLS: usize = 8;
-/// Codes of errors that an unreachable remote causes.
-const UNREACHABLE_CODES: [&str; 3] = ["host-unreachable", "timed-out", "fetch-failed"];
 
 impl Inner {
     /// Returns the argument for [`Self::note_unchanged`]. Call it before the remote is read. Blocks.
@@ -113,8 +112,16 @@ impl Poller {
                     is_of_pull_requests(&target.tenant) && !checks.is_settled(target.id);
                 target.needs_polls && (checks.is_due(target.id, target.check_interval) || may_retry)
             });
-            poll_all(&self.inner, without_unchanged(&self.inner, targets).await?, &mut silent)
-                .await;
+            let targets = without_unchanged(&self.inner, targets).await?;
+            let without_error: Vec<RepositoryId> =
+                targets.iter().filter(|one| one.error_code.is_none()).map(|one| one.id).collect();
+            poll_all(&self.inner, targets, &mut silent).await;
+            // After a short outage, a quiet repository must be asked again before it becomes stale.
+            for id in without_error {
+                if self.inner.failures.may_recover(id) {
+                    self.schedule.plan_next(id, Duration::ZERO, Instant::now());
+                }
+            }
         }
     }
 
@@ -199,7 +206,9 @@ async fn poll_all(inner: &Arc<Inner>, targets: Vec<PollTarget>, silent: &mut Has
             continue;
         }
         if host.as_ref().is_some_and(|host| silent.contains(host)) {
-            if let Err(error) = inner.failures.note(&inner.catalog, id, true).await {
+            if inner.polls.checks.is_due(id, target.check_interval)
+                && let Err(error) = inner.failures.note(&inner.catalog, id, true).await
+            {
                 tracing::warn!(%error, "cannot record that a host does not answer");
                 break;
             }
@@ -240,7 +249,9 @@ async fn poll(
         inner.polls.checks.plan_next(id);
         // After a failed job or a change, only a job brings the repository up to date.
         let is_current = matches!(asked, Ok(false)) && failed.is_none();
-        if is_current || asked.is_err() && !inner.stopping() {
+        if asked.as_ref().is_err_and(ManagerError::is_permanent) {
+            inner.failures.note_refusal(&inner.catalog, id).await?;
+        } else if is_current || asked.is_err() && !inner.stopping() {
             inner.failures.note(&inner.catalog, id, !is_current).await?;
         }
     }
@@ -251,6 +262,7 @@ async fn poll(
         Some("fetch-failed") => failed.is_some(),
         code => !code.is_some_and(|code| UNREACHABLE_CODES.contains(&code)),
     };
+    let has_push = is_due && matches!(asked, Ok(true));
     let is_wanted = match (asked, failed) {
         // The remote answers again, so retry a sync that failed because it was unreachable or denied access.
         (Ok(has_changed), Some(code)) => has_changed || is_one_of(&code),
@@ -270,6 +282,9 @@ async fn poll(
     // The repository may have been removed or archived, or got a job, since its batch was read.
     if is_wanted && inner.catalog.poll_targets(&[id]).await?.iter().any(|now| now.needs_polls) {
         inner.request(id, JobKind::Sync).await?;
+        if has_push {
+            inner.catalog.note_push(id).await?;
+        }
     }
     Ok(answers)
 }

@@ -17,6 +17,7 @@ use crate::manager::mirrors::retirement;
 use crate::manager::model::types::duration_millis;
 use crate::manager::sources::pull_requests;
 use crate::manager::state::attempts::{self, Attempt, POSTPONED, Refusal, SET_ASIDE, Work};
+use crate::manager::state::git_remotes::UNREACHABLE_CODES;
 use crate::manager::state::inner::Inner;
 use crate::manager::visibility::reconciler::Occasion;
 use crate::repository::{EventKind, State};
@@ -284,7 +285,11 @@ async fn record_error(
             catalog.request_restore(id, None, &format!("it cannot be archived: {message}")).await?;
         }
         _ => {
-            inner.failures.note(&inner.catalog, id, true).await?;
+            if next.is_none() && !UNREACHABLE_CODES.contains(&code) {
+                inner.failures.note_refusal(&inner.catalog, id).await?;
+            } else {
+                inner.failures.note(&inner.catalog, id, true).await?;
+            }
             catalog.move_to(id, State::Error, message).await?;
             inner.reconcile(id, Occasion::Change).await?;
             pull_requests::note_failure(&inner.index, id).await?;

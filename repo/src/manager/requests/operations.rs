@@ -300,7 +300,8 @@ impl<'a> Operations<'a> {
 
     /// Requests a fetch and the indexing of changes. Repeated requests result in one job.
     pub async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.request(id, JobKind::Sync, "a sync was requested").await
+        self.request(id, JobKind::Sync, "a sync was requested").await?;
+        Ok(self.manager.inner.catalog.note_push(id).await?)
     }
 
     /// Gives a repository that is set aside or postponed, or its parts, one more attempt. Call it only when a person asks for a

@@ -1,4 +1,4 @@
-//! This node's copy of the catalog's list of failing repositories, from which searches learn which ones are stale.
+//! This node's copy of the catalog's lists of failing and unsearched repositories, from which searches learn their gaps.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, OnceLock};
@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
-use crate::catalog::{Catalog, CatalogError, now};
+use crate::catalog::{Catalog, CatalogError, UnsearchedEntry, now};
 use crate::collection::{is_of_issues, is_of_pull_requests};
 use crate::manager::model::types::duration_millis;
 
@@ -18,13 +19,17 @@ pub(crate) struct Failures {
     /// Keeps an older reading from replacing a newer one.
     reading: tokio::sync::Mutex<()>,
     known: Mutex<Known>,
+    /// Asks for the next reading before its time.
+    pub(crate) changed: Notify,
 }
 
 #[derive(Default)]
 struct Known {
     failing: HashSet<RepositoryId>,
+    refused: HashSet<RepositoryId>,
+    unsearched: Arc<Vec<UnsearchedEntry>>,
     unfollowed: HashSet<RepositoryId>,
-    /// Those that have failed for too long, each with a remark for people.
+    /// Those that were refused or are behind for too long, each with a remark for people.
     stale: Arc<BTreeMap<RepositoryId, String>>,
     /// The stale ones whose own success ends that, as their connection works.
     own: HashSet<RepositoryId>,
@@ -37,9 +42,19 @@ impl Failures {
         Arc::clone(&self.known.lock().stale)
     }
 
+    pub(crate) fn unsearched(&self) -> Arc<Vec<UnsearchedEntry>> {
+        Arc::clone(&self.known.lock().unsearched)
+    }
+
     pub(crate) fn staleness_of(&self, id: RepositoryId) -> Option<String> {
         let known = self.known.lock();
         known.stale.get(&id).or_else(|| known.stale.get(known.in_family.get(&id)?)).cloned()
+    }
+
+    /// Returns whether the last update has failed without being refused.
+    pub(crate) fn may_recover(&self, id: RepositoryId) -> bool {
+        let known = self.known.lock();
+        known.failing.contains(&id) && !known.refused.contains(&id)
     }
 
     pub(crate) fn is_unfollowed(&self, id: RepositoryId) -> bool {
@@ -51,28 +66,38 @@ impl Failures {
         let _reading = self.reading.lock().await;
         let (time, mut known, mut stale) = (now(), Known::default(), BTreeMap::new());
         let until = time.saturating_sub(duration_millis(*after));
-        for one in catalog.update_failures(until).await? {
-            known.failing.insert(one.id);
-            if one.since > until {
+        let mut failures = catalog.update_failures(until).await?;
+        // A failure says more than the wait that it causes.
+        failures.sort_by_key(|one| one.is_of_push);
+        for one in failures {
+            if !one.is_of_connection && !one.is_of_push {
+                known.failing.insert(one.id);
+                if one.is_refused {
+                    known.refused.insert(one.id);
+                }
+            }
+            if *after == Duration::MAX || one.since > until && !one.is_refused {
                 continue;
             }
-            if !stale.contains_key(&one.id) && !one.is_of_connection {
-                known.own.insert(one.id);
-            } else {
+            if one.is_of_connection {
                 known.own.remove(&one.id);
+            } else if !stale.contains_key(&one.id) {
+                known.own.insert(one.id);
             }
-            let subject = match one.tenant.as_str() {
-                _ if one.is_of_connection => "its connection has",
-                tenant if is_of_issues(tenant) => "updates of its issues or wiki have",
-                tenant if is_of_pull_requests(tenant) => "updates of its pull requests have",
-                _ => "updates have",
+            let state = match one.tenant.as_str() {
+                _ if one.is_of_connection => "its connection has failed",
+                _ if one.is_of_push => "an update has waited",
+                tenant if is_of_issues(tenant) => "updates of its issues or wiki have failed",
+                tenant if is_of_pull_requests(tenant) => "updates of its pull requests have failed",
+                _ => "updates have failed",
             };
-            stale.entry(one.id).or_insert_with(|| {
-                format!("{subject} failed for {}", age(time.saturating_sub(one.since)))
-            });
+            stale
+                .entry(one.id)
+                .or_insert_with(|| format!("{state} for {}", age(time.saturating_sub(one.since))));
             known.in_family.entry(one.code).or_insert(one.id);
         }
         known.unfollowed = catalog.unfollowed().await?;
+        known.unsearched = Arc::new(catalog.unsearched_entries().await?);
         *self.known.lock() = Known { stale: Arc::new(stale), ..known };
         Ok(())
     }
@@ -84,21 +109,48 @@ impl Failures {
         id: RepositoryId,
         has_failed: bool,
     ) -> Result<(), CatalogError> {
-        if self.known.lock().failing.contains(&id) == has_failed {
+        let is_known = {
+            let known = self.known.lock();
+            if has_failed {
+                known.failing.contains(&id)
+            } else {
+                !known.failing.contains(&id) && !known.own.contains(&id)
+            }
+        };
+        if is_known {
             return Ok(());
         }
         let _reading = self.reading.lock().await;
         if has_failed {
-            catalog.begin_failure(id).await?;
+            catalog.begin_failure(id, false).await?;
             self.known.lock().failing.insert(id);
         } else {
             catalog.end_failure(id).await?;
             let mut known = self.known.lock();
             known.failing.remove(&id);
+            known.refused.remove(&id);
             if known.own.remove(&id) {
                 Arc::make_mut(&mut known.stale).remove(&id);
             }
         }
+        Ok(())
+    }
+
+    /// Records a failure that makes a repository stale at once.
+    pub(crate) async fn note_refusal(
+        &self,
+        catalog: &Catalog,
+        id: RepositoryId,
+    ) -> Result<(), CatalogError> {
+        if self.known.lock().refused.contains(&id) {
+            return Ok(());
+        }
+        let _reading = self.reading.lock().await;
+        catalog.begin_failure(id, true).await?;
+        let mut known = self.known.lock();
+        known.failing.insert(id);
+        known.refused.insert(id);
+        self.changed.notify_one();
         Ok(())
     }
 }

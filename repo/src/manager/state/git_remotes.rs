@@ -17,6 +17,8 @@ use crate::{GitConfig, ManagerError};
 
 /// The polls that start within this time share one reading of their host's pause.
 const PAUSE_MAX_AGE: Duration = Duration::from_millis(100);
+/// Codes of errors that an unreachable remote causes.
+pub(crate) const UNREACHABLE_CODES: [&str; 3] = ["host-unreachable", "timed-out", "fetch-failed"];
 /// Error codes that another credential may resolve.
 pub(crate) const ACCESS_DENIED_CODES: [&str; 4] = [
     "authentication-required",

@@ -4,10 +4,12 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
 use aeterna_access::names::folded;
+use aeterna_access::reader::Reader;
 use parking_lot::Mutex;
 
 use super::lists::{Grant, List, Names, Person, sorted};
 use super::tables::Forge;
+use crate::UnsearchedEntry;
 
 /// Tenant, forge, principal and the account's id.
 pub(super) type LinkRow = (String, String, String, Option<String>);
@@ -73,9 +75,12 @@ impl Links {
 
     /// Returns the people who are linked to these accounts, and the accounts whose logins are not the names of linked people.
     pub(super) fn people(&self, forge: &Forge, accounts: &Names) -> Names {
-        let linked = self.on_forge(&forge.tenant, &forge.name);
+        Self::resolve(self.on_forge(&forge.tenant, &forge.name), accounts, forge.has_same_names)
+    }
+
+    fn resolve(linked: Option<&Linked>, accounts: &Names, has_same_names: bool) -> Names {
         let resolve = |grant: &Grant| {
-            let mut grant = Grant { has_same_names: forge.has_same_names, ..grant.clone() };
+            let mut grant = Grant { has_same_names, ..grant.clone() };
             if let Some(linked) = linked {
                 grant.list = linked.shared_people(&grant.list);
                 grant.except = grant.except.map(|except| linked.people(&except));
@@ -98,6 +103,15 @@ pub struct ForgeLinks {
 impl ForgeLinks {
     pub fn has_forges(&self, tenant: &str) -> bool {
         self.forges.iter().any(|(of, ..)| of == tenant)
+    }
+
+    /// Returns whether the forge lets a person learn of an entry. `reader` must say whether its name is a login there.
+    pub fn admits(&self, entry: &UnsearchedEntry, reader: &Reader) -> bool {
+        let linked = self.links.on_forge(&entry.info.tenant, &entry.forge);
+        entry
+            .readers
+            .as_ref()
+            .is_none_or(|accounts| Links::resolve(linked, accounts, false).admits(reader))
     }
 
     /// Returns the name and the kind of each forge on which a person has no link.

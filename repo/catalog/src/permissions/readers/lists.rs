@@ -162,7 +162,10 @@ impl ListPool {
 
     /// Parses a row of `codesearch_reader_lists`. An unreadable list is empty.
     pub(crate) fn of_members(&self, connection: Uuid, id: Uuid, members: &str) -> List {
-        let members: Members = serde_json::from_str(members).unwrap_or_default();
+        self.intern(connection, id, serde_json::from_str(members).unwrap_or_default())
+    }
+
+    pub(super) fn intern(&self, connection: Uuid, id: Uuid, members: Members) -> List {
         let with_text = |(login, id): (String, Option<u64>)| (login, id.map(|id| id.to_string()));
         self.insert(connection, id, members.into_iter().map(with_text).collect())
     }

@@ -77,6 +77,7 @@ row! {
         pub(super) pull_request_readers: Option<String>,
         pub(super) account_ids: Option<String>,
         pub(super) list_id: Option<Uuid>,
+        pub(super) former_readers: Option<String>,
         pub(crate) sets: Option<String>,
         pub(crate) read_at: Option<i64>,
         pub(crate) source: Option<String>,
@@ -160,7 +161,8 @@ macro_rules! connected_columns {
     () => {
         "SELECT c.connection_id, c.forge_id, c.name, c.url, c.other_urls, c.public, c.wanted, c.readers, \
          r.readers AS issue_readers, r.account_ids, c.repository_id, i.repository_id AS issues_id, \
-         r.pull_request_readers, r.list_id, r.sets, r.read_at, r.source, r.requests FROM codesearch_connected c \
+         r.pull_request_readers, r.list_id, r.sets, r.read_at, r.source, r.requests, r.former_readers \
+         FROM codesearch_connected c \
          LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
          LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id"
     };

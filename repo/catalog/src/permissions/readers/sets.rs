@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::lists::{Grant, List, ListPool, Names, find, sorted};
+use super::lists::{Grant, List, ListPool, Names, digest, find, sorted};
 use super::rows::ConnectedRow;
-use crate::permissions::readings::{Doubt, Holder};
+use crate::permissions::readings::{Doubt, FormerReaders, Holder};
 
 /// Name, list, repositories, time and cost.
 pub(crate) type SetRow = (String, Uuid, Option<String>, i64, i64);
@@ -22,6 +22,8 @@ pub(crate) struct OwnLists {
     /// `None` if the lists have all readers.
     pub(crate) sets: Option<Vec<String>>,
     pub(crate) read_at: i64,
+    /// Whether the forge refuses the list. `shared` and `sets` then have the former readers, and grant nothing.
+    is_refused: bool,
 }
 
 impl OwnLists {
@@ -34,14 +36,25 @@ impl OwnLists {
         let issues = issues.map_or_else(|| Arc::clone(&code), parse);
         let pull_requests =
             row.pull_request_readers.as_deref().map_or_else(|| Arc::clone(&issues), parse);
-        Some(Self {
+        let mut lists = Self {
             code,
             issues,
             pull_requests,
             shared: row.list_id.and_then(|id| pool.get(id)),
             sets: row.sets.as_deref().and_then(|names| serde_json::from_str(names).ok()),
             read_at: row.read_at.unwrap_or(0),
-        })
+            is_refused: false,
+        };
+        if row.requests == Some(0)
+            && let Some(text) = &row.former_readers
+            && let Ok(former) = serde_json::from_str::<FormerReaders>(text)
+        {
+            let id = digest(row.connection_id, text);
+            lists.shared = Some(pool.intern(row.connection_id, id, former.members));
+            lists.sets = former.sets;
+            lists.is_refused = true;
+        }
+        Some(lists)
     }
 
     pub(crate) fn holder<'a>(&self, forge_id: &'a str) -> Holder<'a> {
@@ -96,6 +109,7 @@ impl Sets {
 
     /// Lists that were read before `valid_from` have expired.
     pub(crate) fn granted(&self, forge_id: &str, own: &OwnLists, valid_from: i64) -> Granted {
+        let valid_from = if own.is_refused { i64::MAX } else { valid_from };
         let grant = |holder: Holder<'_>, list: &List, read_at: i64| {
             (!list.is_empty()).then(|| self.grant(forge_id, holder, list, read_at, valid_from))
         };

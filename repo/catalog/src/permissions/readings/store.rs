@@ -6,9 +6,10 @@ use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::responses::UNUSED_MILLIS;
-use super::{Members, Observation, Reading, SetReading};
-use crate::database::sql::{Sql, Transaction, Values};
+use super::{FormerReaders, Members, Observation, Reading, SetReading};
+use crate::database::sql::{Sql, Transaction, Values, row};
 use crate::database::text::json;
+use crate::people::account_links::parse_ids;
 use crate::permissions::readers::lists::digest;
 use crate::permissions::restrictions::{ACTION, forge_at, place_and_identity};
 use crate::{Catalog, CatalogError, ForgeRepository, now};
@@ -36,6 +37,10 @@ struct ListRow {
 }
 
 impl ListRow {
+    fn is_refusal(&self) -> bool {
+        self.source.is_some() && self.requests == 0
+    }
+
     fn new(connection: Uuid, reading: &Reading) -> Self {
         let Reading { at, source, requests, code, issues, pull_requests, sets } = reading;
         let is_long = issues.len() > MAX_READERS_IN_ROW;
@@ -65,6 +70,34 @@ impl ListRow {
             shared: members.map(|members| (digest(connection, &members), members)),
             sets: sets.as_ref().map(json),
         }
+    }
+}
+
+row! {
+    struct StoredLists {
+        readers: Option<String>,
+        account_ids: Option<String>,
+        members: Option<String>,
+        sets: Option<String>,
+        former_readers: Option<String>,
+    }
+}
+
+impl StoredLists {
+    fn into_former_readers(self) -> Option<String> {
+        let logins: Vec<String> = serde_json::from_str(&self.readers?).unwrap_or_default();
+        let ids = parse_ids(&self.account_ids.unwrap_or_default());
+        let mut members: Members =
+            serde_json::from_str(&self.members.unwrap_or_default()).unwrap_or_default();
+        for login in logins {
+            let id = ids.get(&login).and_then(|id| id.parse().ok());
+            members.insert(login, id);
+        }
+        let sets = self.sets.and_then(|names| serde_json::from_str(&names).ok());
+        if members.is_empty() && sets.is_none() {
+            return self.former_readers;
+        }
+        Some(json(&FormerReaders { members, sets }))
     }
 }
 
@@ -130,6 +163,20 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Returns the JSON of the [`FormerReaders`] that a refusal keeps; `None` if the forge has listed none.
+    async fn former_readers(
+        &mut self,
+        connection: Uuid,
+        forge_id: &str,
+    ) -> Result<Option<String>, CatalogError> {
+        let sql = "SELECT c.readers, r.account_ids, l.members, r.sets, r.former_readers FROM codesearch_connected c \
+             JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id \
+             LEFT JOIN codesearch_reader_lists l ON l.id = r.list_id WHERE c.connection_id = $1 AND c.forge_id = $2";
+        let stored: Option<StoredLists> =
+            self.optional(ACTION, sql, &[&connection, &forge_id]).await?;
+        Ok(stored.and_then(StoredLists::into_former_readers))
+    }
+
     async fn insert_list(
         &mut self,
         connection: Uuid,
@@ -148,6 +195,7 @@ impl Transaction<'_> {
         connection: Uuid,
         forge_id: &str,
         lists: &ListRow,
+        former_readers: Option<&str>,
         sql: &'static str,
     ) -> Result<u64, CatalogError> {
         let values: Values = &[
@@ -161,6 +209,7 @@ impl Transaction<'_> {
             &lists.pull_requests,
             &lists.shared.as_ref().map(|shared| shared.0),
             &lists.sets,
+            &former_readers,
         ];
         self.execute(ACTION, sql, values).await
     }
@@ -171,6 +220,7 @@ impl Transaction<'_> {
         connection: Uuid,
         forge_id: &str,
         lists: &ListRow,
+        former_readers: Option<&str>,
     ) -> Result<bool, CatalogError> {
         let sql = "UPDATE codesearch_connected SET readers = $3 \
              WHERE connection_id = $1 AND forge_id = $2 AND readers IS DISTINCT FROM $3";
@@ -178,10 +228,10 @@ impl Transaction<'_> {
         let sql = "UPDATE codesearch_issue_readers SET read_at = $3, source = $4, requests = $5 \
              WHERE connection_id = $1 AND forge_id = $2 AND readers = $6 AND account_ids IS NOT DISTINCT FROM $7 \
              AND pull_request_readers IS NOT DISTINCT FROM $8 AND list_id IS NOT DISTINCT FROM $9 \
-             AND sets IS NOT DISTINCT FROM $10 \
+             AND sets IS NOT DISTINCT FROM $10 AND former_readers IS NOT DISTINCT FROM $11 \
              AND NOT EXISTS (SELECT 1 FROM codesearch_reader_doubts d WHERE d.connection_id = $1 \
                AND d.at >= COALESCE(codesearch_issue_readers.read_at, 0))";
-        let confirmed = self.with_lists(connection, forge_id, lists, sql).await?;
+        let confirmed = self.with_lists(connection, forge_id, lists, former_readers, sql).await?;
         if confirmed == 0 {
             // The triggers watch most of these columns only as a whole row.
             let sql =
@@ -192,8 +242,9 @@ impl Transaction<'_> {
             }
             if lists.issues.is_some() {
                 let sql = "INSERT INTO codesearch_issue_readers (connection_id, forge_id, read_at, source, requests, readers, \
-                     account_ids, pull_request_readers, list_id, sets) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)";
-                self.with_lists(connection, forge_id, lists, sql).await?;
+                     account_ids, pull_request_readers, list_id, sets, former_readers) \
+                     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)";
+                self.with_lists(connection, forge_id, lists, former_readers, sql).await?;
             }
         }
         Ok(changed > 0 || confirmed == 0)
@@ -260,13 +311,19 @@ impl Catalog {
                 superseded.insert((*forge_id).to_owned());
                 continue;
             }
+            let former_readers = if lists.as_ref().is_some_and(ListRow::is_refusal) {
+                tx.former_readers(id, forge_id).await?
+            } else {
+                None
+            };
             if let Some((one, is_pending)) = *description {
                 let readers = lists.as_ref().map(|new| new.code.as_deref());
                 tx.describe((id, &forge), one, is_pending, readers).await?;
                 has_changed = true;
             }
             if let Some(lists) = lists {
-                has_changed |= tx.store_lists(id, forge_id, lists).await?;
+                has_changed |=
+                    tx.store_lists(id, forge_id, lists, former_readers.as_deref()).await?;
             }
         }
         if has_changed {

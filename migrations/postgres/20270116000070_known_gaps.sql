@@ -1,0 +1,14 @@
+-- Whether the remote has refused the update, so that waiting does not help.
+ALTER TABLE codesearch_failures ADD COLUMN IF NOT EXISTS is_refused BOOLEAN NOT NULL DEFAULT FALSE;
+
+-- When the first push was reported that the job has to fetch; NULL for other jobs.
+ALTER TABLE codesearch_jobs ADD COLUMN IF NOT EXISTS pushed_at BIGINT;
+
+-- JSON of the last readers that the forge listed, while it refuses the list. It grants nothing.
+ALTER TABLE codesearch_issue_readers ADD COLUMN IF NOT EXISTS former_readers TEXT;
+
+-- Whether the last attempt to apply the entry has failed. Unlike `failure`, it lasts during the next attempt.
+ALTER TABLE codesearch_connected ADD COLUMN IF NOT EXISTS has_failed BOOLEAN NOT NULL DEFAULT FALSE;
+
+CREATE INDEX IF NOT EXISTS codesearch_connected_troubled ON codesearch_connected (connection_id)
+    WHERE has_failed OR problem IS NOT NULL;

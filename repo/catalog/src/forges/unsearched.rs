@@ -1,0 +1,156 @@
+//! Repositories that a forge lists and no operator has left out, but that searches do not cover.
+
+use std::collections::{BTreeMap, HashSet};
+
+use aeterna_index::{ForgeTexts, RepositoryId, RepositoryInfo};
+use aeterna_repo_boxed::boxed;
+use uuid::Uuid;
+
+use crate::database::sql::{Sql, row};
+use crate::people::account_links::forge_below;
+use crate::{Catalog, CatalogError, Names};
+
+/// Further entries are not reported. Those that were not added come first.
+const MAX_ENTRIES: i64 = 10_000;
+
+/// An entry with `refused_id` was left alone because another repository has its contents.
+const UNSEARCHED: &str = "SELECT c.connection_id, o.tenant, o.url AS forge_url, o.server_path, c.forge_id, c.name, c.url, \
+     c.public, c.fork, c.archived, c.topics, c.description, (c.readers IS NOT NULL) AS is_restricted, \
+     (NOT c.is_added AND c.has_failed AND c.refused_id IS NULL) AS is_left_out, \
+     COALESCE(r.requests = 0 AND r.source IS NOT NULL AND r.former_readers IS NULL, FALSE) AS lacks_readers \
+     FROM codesearch_connected c JOIN codesearch_connections o ON o.id = c.connection_id \
+     LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id \
+     WHERE (c.has_failed OR c.problem IS NOT NULL) AND c.wanted AND c.excluded_key IS NULL \
+     ORDER BY c.is_added, c.name, c.connection_id LIMIT $1";
+
+row! {
+    struct EntryRow {
+        connection_id: Uuid,
+        tenant: String,
+        forge_url: String,
+        server_path: String,
+        forge_id: String,
+        name: String,
+        url: String,
+        public: bool,
+        fork: bool,
+        archived: bool,
+        topics: Vec<String>,
+        description: String,
+        is_restricted: bool,
+        is_left_out: bool,
+        lacks_readers: bool,
+    }
+}
+
+/// A repository that its connection could not add, or a stand-in for those whose readers the forge has never listed.
+#[derive(Clone, Debug)]
+pub struct UnsearchedEntry {
+    /// Its id is nil.
+    pub info: RepositoryInfo,
+    pub texts: ForgeTexts,
+    /// The forge's name in links of accounts.
+    pub forge: String,
+    /// The accounts that may learn of it; `None` if the policies alone decide.
+    pub readers: Option<Names>,
+    /// A stand-in is for all readers of the connection's repositories. It has only the name of the owner, so that no
+    /// query reveals more.
+    pub is_stand_in: bool,
+}
+
+impl EntryRow {
+    fn owner(&self) -> &str {
+        self.name.split_once('/').map_or("", |(owner, _)| owner)
+    }
+
+    fn stand_in(&self, readers: Names) -> UnsearchedEntry {
+        let info = RepositoryInfo {
+            id: RepositoryId(Uuid::nil()),
+            tenant: self.tenant.clone(),
+            name: format!("{}/", self.owner()),
+            default_branch: None,
+            fork: false,
+            archived: false,
+            public: false,
+            license: None,
+            part: None,
+        };
+        UnsearchedEntry {
+            info,
+            texts: ForgeTexts::default(),
+            forge: forge_below(&self.forge_url, &self.server_path),
+            readers: Some(readers),
+            is_stand_in: true,
+        }
+    }
+
+    fn into_entry(self, readers: Option<Names>) -> UnsearchedEntry {
+        let info = RepositoryInfo {
+            id: RepositoryId(Uuid::nil()),
+            tenant: self.tenant,
+            name: self.name,
+            default_branch: None,
+            fork: self.fork,
+            archived: self.archived,
+            public: self.public,
+            license: None,
+            part: None,
+        };
+        let texts = ForgeTexts {
+            topics: self.topics,
+            description: self.description,
+            former_names: Vec::new(),
+        };
+        let forge = forge_below(&self.forge_url, &self.server_path);
+        UnsearchedEntry { info, texts, forge, readers, is_stand_in: false }
+    }
+}
+
+#[boxed]
+impl Catalog {
+    pub async fn unsearched_entries(&self) -> Result<Vec<UnsearchedEntry>, CatalogError> {
+        let rows: Vec<EntryRow> = self
+            .all("listing the repositories that were not added", UNSEARCHED, &[&MAX_ENTRIES])
+            .await?;
+        let mut by_connection: BTreeMap<Uuid, Vec<EntryRow>> = BTreeMap::new();
+        for row in rows.into_iter().filter(|row| row.is_left_out || row.lacks_readers) {
+            by_connection.entry(row.connection_id).or_default().push(row);
+        }
+        let mut entries = Vec::new();
+        for (connection, rows) in by_connection {
+            entries.extend(self.unsearched_entries_of(connection, rows).await?);
+        }
+        Ok(entries)
+    }
+
+    async fn unsearched_entries_of(
+        &self,
+        connection: Uuid,
+        rows: Vec<EntryRow>,
+    ) -> Result<Vec<UnsearchedEntry>, CatalogError> {
+        let readers_by_id = self.code_readers(connection).await?;
+        // Another connection may restrict a private repository for which this one applies no permissions.
+        let restrictions = match rows.iter().find(|row| !row.public && !row.is_restricted) {
+            Some(row) => Some(self.restrictions(&row.tenant).await?),
+            None => None,
+        };
+        let mut owners = HashSet::new();
+        let mut entries = Vec::new();
+        for row in rows {
+            if row.lacks_readers && owners.insert(row.owner().to_owned()) {
+                entries.push(row.stand_in(Names::union(readers_by_id.values())));
+            }
+            if !row.is_left_out {
+                continue;
+            }
+            let is_restricted = row.is_restricted
+                || restrictions
+                    .as_ref()
+                    .is_some_and(|all| all.covers_url(&row.url, &row.name, &row.forge_id));
+            let readers = is_restricted
+                .then(|| readers_by_id.get(&row.forge_id).cloned().unwrap_or_default());
+            entries.push(row.into_entry(readers));
+        }
+        Ok(entries)
+    }
+}
