@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_index::search::{Gap, GapReason};
+use aeterna_index::search::{GapCause, GapReason};
 
 use crate::check::JUDGE;
 use crate::history::{Answer, Call, Ending, Entry, Micros, Operation, Outage, Span};
@@ -85,10 +85,10 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
     outages.iter().zip(ends).map(recovery).collect()
 }
 
-/// Returns the precise reason of a gap that the history has recorded as `code: message`.
+/// Returns the precise reason of a gap that the history has recorded as `cause: message`.
 fn gap_reason(recorded: &str) -> Option<GapReason> {
-    let (code, message) = recorded.split_once(": ")?;
-    Gap::decode(code, message, &[]).map(|gap| gap.reason)
+    let (cause, _) = recorded.split_once(": ")?;
+    GapCause::from_name(cause).map(GapCause::reason).or_else(|| GapReason::from_name(cause))
 }
 
 fn is_unharmed(answer: &Answer) -> bool {
@@ -299,8 +299,8 @@ mod tests {
             let unrecorded = search("node-2", 50 * SECOND, false);
             recoveries(&[entry, unrecorded, fault(&[(10, 12)])])[0].bad
         };
-        let added = "repositoryNotIndexed: not indexed yet";
-        let pushed = "indexStale: these repositories are indexed in parts, of which some are missing or of another commit";
+        let added = "waiting: not indexed yet";
+        let pushed = "unevenParts: indexed in parts";
         assert_eq!(with(&[added, pushed]), 0);
         assert_eq!(with(&[added, "shardUnavailable: node-1 does not answer"]), 1);
         assert_eq!(with(&["indexStale: copies that may be old"]), 1);

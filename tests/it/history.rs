@@ -260,6 +260,10 @@ fn searches_of_the_history_equal_git_log() {
         newest()["skipped"][0]["items"],
         json!(["owner/made (searched back to 2020-05-20)"])
     );
+    let gap = newest()["skipped"][0].clone();
+    assert_eq!(gap["cause"], "historyLimited", "{gap}");
+    let subject = json!({"repository": "owner/made", "remark": "searched back to 2020-05-20"});
+    assert_eq!(gap["subjects"], json!([subject]), "{gap}");
     assert_eq!(answer(&server.search("type:commit after:2020-06", ""))["complete"], true);
     server.add(&other.url());
     server.kill();
@@ -315,6 +319,8 @@ fn searches_of_the_history_equal_git_log() {
         short["skipped"][0]["items"],
         json!([format!("owner/made@{}:api.pb.go", &last[..12])])
     );
+    let change = json!({"repository": "owner/made", "commit": &last[..12], "path": "api.pb.go"});
+    assert_eq!(short["skipped"][0]["subjects"], json!([change]), "{short}");
     assert_eq!(found(&all(&server, "type:diff generated -is:generated")), [""; 0]);
     assert_eq!(found(&all(&server, "type:diff generated is:test")), [""; 0]);
     let listed = server.cli(&["repo", "not-indexed", "owner/made", "--history"]).stdout;

@@ -104,7 +104,7 @@ pub fn lowers_counts(skipped: &Skipped) -> bool {
 
 /// Adds a gap of a further search, or only its items if it is known.
 pub fn add_skipped(all: &mut Vec<Skipped>, skipped: Skipped) {
-    let Some(at) = all.iter().position(|known| known.message == skipped.message) else {
+    let Some(at) = all.iter().position(|known| known.is_like(&skipped)) else {
         if all.len() < MAX_SKIPPED {
             all.push(skipped);
         }

@@ -1,85 +1,106 @@
 //! Converts and describes the gaps of an answer.
 
-use aeterna_index::search as engine;
+use aeterna_index::search::{self as engine, GapCause, GapItem, GapReason};
 
-use crate::gap_texts::{rest_of, shard_of};
 use crate::notes::Note;
-use crate::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
+use crate::search::{Count, GapSubject, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 
 impl Skipped {
-    /// Returns the numbers of the shards among the items.
-    pub fn shards(&self) -> impl Iterator<Item = u32> {
-        self.items.iter().filter_map(|item| shard_of(item))
+    /// Returns a gap without subjects. Lookups have reasons that the engine lacks.
+    pub fn new(reason: &str, message: impl Into<String>) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            cause: Some(reason.to_owned()),
+            subjects: Vec::new(),
+            more: None,
+            message: message.into(),
+            items: Vec::new(),
+            repositories: None,
+        }
     }
 
-    /// Returns whether the items are shards.
+    pub fn add_name(&mut self, name: &str) {
+        self.subjects.push(GapSubject::named(name));
+        self.items.push(name.to_owned());
+    }
+
+    /// Returns the numbers of the shards among the subjects.
+    pub fn shards(&self) -> impl Iterator<Item = u32> {
+        self.subjects.iter().filter_map(|subject| subject.shard)
+    }
+
+    /// Returns whether the subjects are shards.
     pub fn is_of_shards(&self) -> bool {
         self.shards().next().is_some()
     }
 
     /// Returns the reason, more precisely than its code. `None` for a code that is no reason of the engine.
-    pub fn gap_reason(&self) -> Option<engine::GapReason> {
-        Some(self.decode()?.reason)
+    pub fn gap_reason(&self) -> Option<GapReason> {
+        let broad = GapReason::from_name(&self.reason)?;
+        let finer = match self.cause() {
+            Some(cause) => Some(cause.reason()),
+            None => self.cause.as_deref().and_then(GapReason::from_name),
+        };
+        Some(finer.filter(|finer| finer.broad() == broad).unwrap_or(broad))
     }
 
-    /// Returns the state of the repositories among the items.
-    pub fn cause(&self) -> Option<engine::GapCause> {
-        self.decode()?.cause
+    /// Returns the cause, if it says more than a reason and this release knows it.
+    pub fn cause(&self) -> Option<GapCause> {
+        GapCause::from_name(self.cause.as_deref()?)
     }
 
-    /// Returns a gap with the items and their number. Its reason means nothing, as lookups have reasons of their own.
-    fn listed(&self) -> engine::Gap {
-        let mut gap = engine::Gap::new(engine::GapReason::MatchLimit, "");
+    /// Returns whether two gaps differ only in their subjects. A message may have details, such as the name of a node.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.reason == other.reason && self.cause == other.cause && self.message == other.message
+    }
+
+    /// Returns `None` if the reason is none of the engine's.
+    pub fn to_gap(&self) -> Option<engine::Gap> {
+        Some(engine::Gap { reason: self.gap_reason()?, ..self.listed() })
+    }
+
+    /// Like [`Self::to_gap`] for any gap, but its reason means nothing.
+    pub(crate) fn listed(&self) -> engine::Gap {
+        let mut gap = engine::Gap::new(GapReason::MatchLimit, &self.message);
+        if self.cause.is_none() {
+            gap.items.extend(self.items.iter().cloned().map(GapItem::Name));
+            return gap;
+        }
         gap.cause = self.cause();
-        for item in &self.items {
-            match (rest_of(item), shard_of(item)) {
-                (Some(rest), _) => (gap.unlisted, gap.may_have_more) = rest,
-                (None, Some(shard)) => gap.items.push(engine::GapItem::Shard(shard)),
-                (None, None) => gap.items.push(engine::GapItem::Name(item.clone())),
+        let counts_files = self.subjects.iter().any(|subject| subject.file_count.is_some());
+        for item in self.subjects.iter().cloned().filter_map(GapSubject::into_item) {
+            match item {
+                GapItem::Subject(file) if counts_files => gap.files.push(file),
+                item => gap.items.push(item),
             }
         }
-        if let (Some(MissingRepositories { count, .. }), Some(_)) = (&self.repositories, gap.cause)
-        {
-            gap.unlisted = count.value.saturating_sub(gap.items.len() as u64);
-            gap.may_have_more = count.relation == Relation::Gte;
+        if let Some(more) = self.more {
+            gap.unlisted = more.value;
+            gap.may_have_more = more.relation == Relation::Gte;
         }
         gap
     }
 
-    /// Adds the items of the same gap in another search.
+    /// Adds the subjects of the same gap in another search.
     pub(crate) fn add_items(&mut self, other: &Self) {
         let mut all = self.listed();
-        all.merge(other.listed());
-        let Self { items, repositories, .. } = Self::from_gap(all);
-        (self.items, self.repositories) =
-            (items, repositories.or_else(|| self.repositories.take()));
-    }
-
-    /// Returns the numbers of files that the index lacks, each with its cause.
-    pub fn omitted_files(&self) -> Vec<(u64, String)> {
-        let items = self.decode().into_iter().flat_map(|gap| gap.items);
-        let files = items.filter_map(|item| match item {
-            engine::GapItem::Files { count, cause } => Some((count, cause)),
-            _ => None,
-        });
-        files.collect()
-    }
-
-    /// Lists what is missing for a searcher, to whom the numbers of shards mean nothing. The text may be empty.
-    pub fn subjects(&self) -> String {
-        let Some(MissingRepositories { names, count }) =
-            self.repositories.as_ref().filter(|_| self.cause().is_none())
-        else {
-            let mut listed = self.listed();
-            listed.items.retain(|item| !matches!(item, engine::GapItem::Shard(_)));
-            return listed.list();
-        };
-        let names_text = names.join(", ");
-        match (count.value.saturating_sub(names.len() as u64), count.relation) {
-            (0, _) => names_text,
-            (more, Relation::Eq) => format!("{names_text} and {more} more"),
-            (more, Relation::Gte) => format!("{names_text} and at least {more} more"),
+        all.merge_overlapping(other.listed());
+        let merged = Self::from_gap(all);
+        self.items = merged.items;
+        if self.cause.is_some() {
+            self.subjects = merged.subjects;
+            self.more = merged.more;
         }
+        if merged.repositories.is_some() {
+            self.repositories = merged.repositories;
+        }
+    }
+
+    /// Returns whether the gap counts files of which the index lacks something.
+    pub fn counts_omitted_files(&self) -> bool {
+        let is_count =
+            |item: &GapItem| matches!(item, GapItem::Omitted { .. } | GapItem::Files { .. });
+        self.listed().items.iter().any(is_count)
     }
 
     /// Describes the gap in one sentence, with its files or repositories.
@@ -95,27 +116,44 @@ impl Skipped {
     }
 }
 
+impl MissingRepositories {
+    /// Lists the names, and counts the others.
+    pub fn list(&self) -> String {
+        let names = self.names.join(", ");
+        match (self.count.value.saturating_sub(self.names.len() as u64), self.count.relation) {
+            (0, _) => names,
+            (more, Relation::Eq) => format!("{names} and {more} more"),
+            (more, Relation::Gte) => format!("{names} and at least {more} more"),
+        }
+    }
+}
+
 impl From<engine::Gap> for Skipped {
     fn from(mut gap: engine::Gap) -> Self {
-        let is_of_repositories = gap.cause.is_some_and(engine::GapCause::names_repositories);
-        let repositories = (is_of_repositories && gap.is_cut()).then(|| {
-            let names = gap.names().filter_map(|item| item.split(" (").next());
-            let relation = if gap.may_have_more { Relation::Gte } else { Relation::Eq };
-            MissingRepositories {
-                names: names.map(str::to_owned).collect(),
-                count: Count { value: gap.total(), relation },
+        let relation = if gap.may_have_more { Relation::Gte } else { Relation::Eq };
+        let mut repositories = None;
+        let mut rest = None;
+        if gap.is_cut() && gap.cause.is_some_and(GapCause::names_repositories) {
+            let names = gap.names().map(str::to_owned).collect();
+            let count = Count { value: gap.total(), relation };
+            repositories = Some(MissingRepositories { names, count });
+        } else if gap.is_cut() {
+            // For clients that do not read `more`, the last item says the number.
+            if gap.items.len() >= LISTED_ITEMS {
+                gap.items.pop();
+                gap.unlisted = gap.unlisted.saturating_add(1);
             }
-        });
-        // The JSON has no field for the number of other items, so the last one says it.
-        if !is_of_repositories && gap.is_cut() && gap.items.len() >= LISTED_ITEMS {
-            gap.items.pop();
-            gap.unlisted = gap.unlisted.saturating_add(1);
+            rest = gap.rest();
         }
-        let rest = gap.rest().filter(|_| !is_of_repositories);
-        let items = gap.items.iter().map(engine::GapItem::to_string);
+        let more = gap.is_cut().then_some(Count { value: gap.unlisted, relation });
+        let mut listed = gap.items;
+        listed.extend(gap.files.into_iter().map(GapItem::Subject));
         Self {
             reason: gap.reason.as_str().to_owned(),
-            items: items.chain(gap.files).chain(rest).collect(),
+            cause: Some(gap.cause.map_or_else(|| gap.reason.name().to_owned(), GapCause::name)),
+            items: listed.iter().map(GapItem::to_string).chain(rest).collect(),
+            subjects: listed.into_iter().map(GapSubject::from).collect(),
+            more,
             message: gap.message,
             repositories,
         }
@@ -136,7 +174,8 @@ mod tests {
         outcome.skipped.push(gap);
         let answer = SearchAnswer::from_outcome(outcome, 16);
         assert_eq!(answer.stats.shards.failed, 12);
-        assert_eq!(Vec::from_iter(answer.skipped[0].shards()), Vec::from_iter(0..10));
+        assert_eq!(Vec::from_iter(answer.skipped[0].shards()), Vec::from_iter(0..12));
+        assert_eq!(answer.skipped[0].items.len(), LISTED_ITEMS);
         assert_eq!(answer.skipped[0].gap_reason(), Some(engine::GapReason::ShardUnavailable));
     }
 

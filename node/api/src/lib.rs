@@ -46,7 +46,7 @@ pub mod dependencies;
 pub mod facets;
 pub mod former_names;
 pub mod frames;
-mod gap_texts;
+mod gap_subject;
 mod gaps;
 pub mod history;
 pub mod indexing;

@@ -1,5 +1,6 @@
 //! Definitions, references and implementations of the name at a position, and SCIP uploads.
 
+use aeterna_index::search::GapCause;
 use aeterna_named_enum::named_enum;
 use aeterna_repo::catalog::scip::Upload;
 use aeterna_syntax::navigation as syntax;
@@ -119,22 +120,21 @@ pub fn gaps_of(answer: &SearchAnswer) -> impl Iterator<Item = Skipped> {
             "stale" => REPOSITORY_STALE,
             _ => return None,
         };
-        let (reason, message) = (reason.to_owned(), alert.message.clone());
-        Some(Skipped { reason, message, items: Vec::new(), repositories: None })
+        Some(Skipped::new(reason, &alert.message))
     });
     answer.skipped.iter().filter(|_| !answer.complete).cloned().chain(caveats)
 }
 
-/// Adds a gap to a list, or merges it into the entry with the same reason and message.
+/// Adds a gap to a list, or merges it into the entry that is like it.
 pub fn add_gap(gaps: &mut Vec<Skipped>, mut gap: Skipped) {
-    let messages = || gaps.iter().filter(|one| one.reason == gap.reason).map(|one| &one.message);
-    if messages().count() >= MAX_GAPS_OF_REASON && messages().all(|one| *one != gap.message) {
+    let is_full = gaps.iter().filter(|one| one.reason == gap.reason).count() >= MAX_GAPS_OF_REASON;
+    if is_full && !gaps.iter().any(|one| one.is_like(&gap)) {
         FURTHER_GAPS.clone_into(&mut gap.message);
+        gap.cause = gap.cause.and(Some(gap.reason.clone()));
     }
-    let is_same = |one: &&mut Skipped| one.reason == gap.reason && one.message == gap.message;
-    let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
+    let Some(known) = gaps.iter_mut().find(|one| one.is_like(&gap)) else { return gaps.push(gap) };
     known.add_items(&gap);
-    if known.cause().is_none() {
+    if !known.cause().is_some_and(GapCause::names_repositories) {
         known.repositories =
             known.repositories.take().into_iter().chain(gap.repositories).reduce(union);
     }
@@ -295,24 +295,23 @@ mod tests {
         let gap = |message: &str, name: &str| {
             let (names, count) =
                 (vec![name.to_owned()], Count { value: 1, relation: Relation::Eq });
-            Skipped {
-                reason: "requestFailed".to_owned(),
-                message: message.to_owned(),
-                items: names.clone(),
-                repositories: Some(MissingRepositories { names, count }),
-            }
+            let mut gap = Skipped::new("requestFailed", message);
+            gap.add_name(name);
+            gap.repositories = Some(MissingRepositories { names, count });
+            gap
         };
         let mut gaps = Vec::new();
         for (message, name) in [("one", "a"), ("two", "b"), ("one", "c"), ("one", "a")] {
             add_gap(&mut gaps, gap(message, name));
         }
-        let shown = |gap: &Skipped| format!("{} {:?} {}", gap.message, gap.items, gap.subjects());
-        let expected = [r#"one ["a", "c"] a, c"#, r#"two ["b"] b"#];
+        let shown = |gap: &Skipped| format!("{:?} {}", gap.items, gap.sentence());
+        let expected =
+            [r#"["a", "c"] one; repositories: a and c"#, r#"["b"] two; repositories: b"#];
         assert_eq!(gaps.iter().map(shown).collect::<Vec<_>>(), expected);
         for number in 0..20 {
             add_gap(&mut gaps, gap(&number.to_string(), &number.to_string()));
         }
         assert_eq!(gaps.len(), MAX_GAPS_OF_REASON + 1);
-        assert!(gaps[MAX_GAPS_OF_REASON].subjects().ends_with("17 and at least 1 more"));
+        assert!(gaps[MAX_GAPS_OF_REASON].sentence().ends_with("17 and at least 1 more"));
     }
 }

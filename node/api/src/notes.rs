@@ -1,18 +1,17 @@
 //! Turns the gaps and alerts of an answer into the sentences that pages, commands and agents' tools print.
 //!
-//! The messages of gaps cannot change, because earlier releases recognise and merge gaps by them. So the wording for
-//! people is here. A note names only what its answer names.
+//! A note is made of the cause and the subjects of a gap, and names only what its answer names. A gap without a cause is
+//! from a server before 0.7.0, and is printed as it comes.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use aeterna_index::OmitReason;
-use aeterna_index::search::{Gap, GapCause, GapItem, GapReason, OmittedKind, PIN_NOT_FETCHED};
+use aeterna_index::search::{self as engine, GapCause, GapItem, OmittedKind};
 use aeterna_query::AlertCode;
 
-use crate::gap_texts::{rest_of, shard_of};
 use crate::indexing::grouped;
-use crate::search::{Relation, SearchNotice, Skipped};
+use crate::search::{MissingRepositories, Relation, SearchNotice, Skipped};
 
 /// Number of notes above the results.
 pub const ABOVE_RESULTS: usize = 2;
@@ -55,8 +54,12 @@ impl Phrase {
     }
 
     fn naming(text: &str, subject: Subject) -> Self {
-        Self { text: text.replace(char::is_control, "\u{fffd}"), subject: Some(subject) }
+        Self { text: printable(text), subject: Some(subject) }
     }
+}
+
+fn printable(name: &str) -> String {
+    name.replace(char::is_control, "\u{fffd}")
 }
 
 /// One sentence about an answer. Like any message, it starts in lower case and has no full stop.
@@ -107,9 +110,10 @@ impl Note {
     }
 
     pub fn of_gap(gap: &Skipped, most: usize) -> Self {
-        let phrases = match is_of_changes(gap) {
-            true => of_changes(&[gap]),
-            false => of_counted_files(gap).unwrap_or_else(|| of_listed(gap, most)),
+        let phrases = if is_of_changes(gap) {
+            of_changes(&[gap])
+        } else {
+            of_counted_files(gap).unwrap_or_else(|| of_listed(gap, most))
         };
         Self::for_gap(gap, phrases)
     }
@@ -149,6 +153,8 @@ fn with_flag_line(alert: &SearchNotice) -> Option<Vec<Phrase>> {
 struct List {
     /// Each name, and the remark in brackets that may follow it.
     named: Vec<(Phrase, String)>,
+    /// The repository of the first name.
+    first_repository: Option<String>,
     /// Number of all, named or not.
     total: u64,
     may_have_more: bool,
@@ -157,38 +163,43 @@ struct List {
 }
 
 impl List {
-    /// `subject` finds the page for a name.
-    fn of(gap: &Skipped, most: usize, subject: impl Fn(&str) -> Option<Subject>) -> Self {
-        let mut list = Self::default();
-        let of_shards = gap.repositories.as_ref().filter(|_| gap.cause().is_none());
-        for item in of_shards.map_or(&gap.items, |repositories| &repositories.names) {
-            if let Some((more, is_bound)) = rest_of(item) {
-                (list.total, list.may_have_more) = (list.total.saturating_add(more), is_bound);
-                continue;
+    /// Lists the subjects of a gap, except for shards.
+    fn of_items(gap: &engine::Gap, most: usize) -> Self {
+        let mut list =
+            Self { total: gap.unlisted, may_have_more: gap.may_have_more, ..Self::default() };
+        for item in &gap.items {
+            match item {
+                GapItem::Shard(_) => {}
+                // A repository whose name was lost is listed by its id.
+                GapItem::Subject(one) if gap.cause != Some(GapCause::Damaged) => {
+                    list.add(one, page(one))
+                }
+                _ => list.push(Phrase::plain(item.to_string()), String::new()),
             }
-            if shard_of(item).is_some() {
-                continue;
-            }
-            list.total = list.total.saturating_add(1);
-            let has_remarks =
-                gap.cause().is_some() || gap.gap_reason() == Some(GapReason::ManifestUnread);
-            let end = item.find(" (").filter(|_| has_remarks).unwrap_or(item.len());
-            let (name, remark) = item.split_at(end);
-            let mut subject = subject(name);
-            if let Some(Subject::File { line, .. }) = &mut subject {
-                *line = remark
-                    .strip_prefix(" (line ")
-                    .and_then(|rest| rest.split(':').next()?.parse().ok());
-            }
-            let name = subject.map_or_else(|| Phrase::plain(name), |one| Phrase::naming(name, one));
-            list.named.push((name, remark.to_owned()));
-        }
-        if let Some(all) = &gap.repositories {
-            (list.total, list.may_have_more) =
-                (all.count.value, all.count.relation == Relation::Gte);
         }
         list.named.truncate(most);
         list
+    }
+
+    fn of_repositories(repositories: &MissingRepositories, most: usize) -> Self {
+        let mut list = Self::default();
+        for name in repositories.names.iter().take(most) {
+            list.add(&engine::GapSubject::repository(name), Subject::Repository(name.clone()));
+        }
+        list.total = repositories.count.value;
+        list.may_have_more = repositories.count.relation == Relation::Gte;
+        list
+    }
+
+    fn add(&mut self, subject: &engine::GapSubject, page: Subject) {
+        self.first_repository.get_or_insert_with(|| printable(&subject.repository));
+        let remark = subject.remark.as_ref().map(|remark| format!(" ({remark})"));
+        self.push(Phrase::naming(&subject.label(), page), remark.unwrap_or_default());
+    }
+
+    fn push(&mut self, name: Phrase, remark: String) {
+        self.named.push((name, remark));
+        self.total = self.total.saturating_add(1);
     }
 
     fn is_one(&self) -> bool {
@@ -223,15 +234,14 @@ impl List {
         phrases
     }
 
-    /// Fills a template: `{}` is the list, `{one|several}` a choice of words, and `{name}` a command's argument, which is
-    /// the repository of a list of one.
+    /// Fills a template like those of [`GapCause::sentence`].
     fn sentence(&self, template: &str) -> Vec<Phrase> {
         let (mut phrases, mut text, mut rest) = (Vec::new(), String::new(), template);
         while let Some((before, field)) = rest.split_once('{')
             && let Some((field, after)) = field.split_once('}')
         {
             text.push_str(before);
-            match (field.split_once('|'), self.named.first()) {
+            match (field.split_once('|'), &self.first_repository) {
                 (Some((one, several)), _) => {
                     text.push_str(if self.is_one() { one } else { several });
                 }
@@ -239,9 +249,9 @@ impl List {
                     phrases.push(Phrase::plain(std::mem::take(&mut text)));
                     phrases.extend(self.phrases());
                 }
-                (None, Some((name, _))) if self.is_one() => {
+                (None, Some(repository)) if self.is_one() => {
                     text.push(' ');
-                    text.extend(name.text.split(':').next());
+                    text.push_str(repository);
                 }
                 (None, _) => {}
             }
@@ -254,36 +264,26 @@ impl List {
     }
 }
 
-fn repository(name: &str) -> Option<Subject> {
-    // A pull request is `repository#number`.
-    Some(Subject::Repository(name.split('#').next()?.to_owned()))
-}
-
-fn file(name: &str) -> Option<Subject> {
-    let (repository, path) = name.split_once(':')?;
-    Some(Subject::File { repository: repository.to_owned(), path: path.to_owned(), line: None })
-}
-
-fn unindexed(name: &str) -> Option<Subject> {
-    Some(Subject::Unindexed(name.split_once(':')?.0.to_owned()))
-}
-
-fn change(name: &str) -> Option<Subject> {
-    let (origin, _) = name.split_once(':')?;
-    let Some((name, id)) = origin.rsplit_once('@') else { return repository(origin) };
-    Some(Subject::Commit { repository: name.to_owned(), id: id.to_owned() })
+fn page(subject: &engine::GapSubject) -> Subject {
+    let repository = subject.repository.clone();
+    match (&subject.commit, &subject.path) {
+        (Some(id), _) => Subject::Commit { repository, id: id.clone() },
+        (None, Some(path)) if subject.pull_request.is_none() => {
+            Subject::File { repository, path: path.clone(), line: subject.line }
+        }
+        (None, _) => Subject::Repository(repository),
+    }
 }
 
 fn is_of_changes(gap: &Skipped) -> bool {
-    let gaps = [Gap::new(GapReason::FileNotIndexed, &gap.message)];
-    let kinds = [OmittedKind::Other, OmittedKind::Vendored, OmittedKind::Generated];
-    kinds.into_iter().any(|kind| kind.gap_in(&gaps).is_some())
+    let cause = gap.cause();
+    OmittedKind::ALL.into_iter().any(|kind| cause == Some(kind.cause()))
 }
 
 /// Joins the gaps of all kinds of changes.
 fn of_changes(gaps: &[&Skipped]) -> Vec<Phrase> {
     let mut all = List { noun: "change", ..List::default() };
-    for list in gaps.iter().map(|gap| List::of(gap, 1, change)) {
+    for list in gaps.iter().map(|gap| List::of_items(&gap.listed(), 1)) {
         all.named.extend(list.named);
         all.total = all.total.saturating_add(list.total);
         all.may_have_more |= list.may_have_more;
@@ -294,160 +294,80 @@ fn of_changes(gaps: &[&Skipped]) -> Vec<Phrase> {
 
 /// Returns `None` unless the gap counts files by their causes.
 fn of_counted_files(gap: &Skipped) -> Option<Vec<Phrase>> {
-    let Gap { reason, items, .. } = gap.decode()?;
-    let (mut counts, mut names, mut is_unparsed) = (BTreeMap::new(), Vec::new(), false);
-    for item in items {
-        is_unparsed |= matches!(item, GapItem::Unparsed { .. });
+    let gap = gap.listed();
+    // The short words of each cause, sorted by its explanation.
+    let mut causes = BTreeMap::new();
+    for item in &gap.items {
         match item {
-            GapItem::Files { count, cause } | GapItem::Unparsed { count, cause } => {
-                // The searches of one lookup count the same files.
-                let known: &mut u64 = counts.entry(cause).or_default();
-                *known = count.max(*known);
+            GapItem::Omitted { reason, .. } => causes.insert(reason.explain(), in_short(*reason)),
+            GapItem::Files { cause, .. } | GapItem::Unparsed { cause, .. } => {
+                causes.insert(cause.as_str(), cause.as_str())
             }
-            other => names.push(other.to_string()),
-        }
+            GapItem::Shard(_) | GapItem::Subject(_) | GapItem::Name(_) => None,
+        };
     }
-    if counts.is_empty() {
+    if causes.is_empty() {
         return None;
     }
-    let is_of_definitions = [OmitReason::NoDefinitions, OmitReason::SomeDefinitions]
-        .iter()
-        .any(|one| counts.contains_key(one.explain()));
-    let template = match reason {
-        _ if is_unparsed => "{} could not be parsed, because {it is|they are} ",
-        GapReason::LastChangeUnknown => "the last change of {} is unknown, because it is ",
-        _ if is_of_definitions => "definitions in {} are missing, because {it is|they are} ",
+    let template = match gap.cause {
+        Some(GapCause::FilesUnparsed) => "{} could not be parsed, because {it is|they are} ",
+        Some(GapCause::LastChangeUnknown) => "the last change of {} is unknown, because it is ",
+        Some(GapCause::DefinitionsOmitted) => {
+            "definitions in {} are missing, because {it is|they are} "
+        }
         _ => "{} {is|are} not searched, because {it is|they are} ",
     };
-    let has_page = is_unparsed || reason == GapReason::LastChangeUnknown;
-    let named = Skipped { items: names, ..gap.clone() };
-    let mut list = List::of(&named, NAMED_FILES, if has_page { file } else { unindexed });
-    let counted = counts.values().fold(0, |sum: u64, count| sum.saturating_add(*count));
-    (list.total, list.noun) = (counted.max(list.total), "file");
+    let has_page = matches!(gap.cause, Some(GapCause::FilesUnparsed | GapCause::LastChangeUnknown));
+    let mut list = List { noun: "file", may_have_more: gap.may_have_more, ..List::default() };
+    for file in &gap.files {
+        let page = if has_page { page(file) } else { Subject::Unindexed(file.repository.clone()) };
+        list.add(file, page);
+    }
+    list.named.truncate(NAMED_FILES);
+    let counted = gap.items.iter().filter_map(GapItem::count).fold(0, u64::saturating_add);
+    list.total = list.total.max(counted);
     let mut phrases = list.sentence(template);
-    let causes = Vec::from_iter(counts.keys().map(|cause| in_short(cause)));
-    phrases.push(Phrase::plain(causes.join(" or ")));
+    phrases.push(Phrase::plain(Vec::from_iter(causes.into_values()).join(" or ")));
     if list.named.is_empty() && !has_page {
         phrases.extend(list.sentence("; `repo not-indexed` lists {it|them}"));
     }
     Some(phrases)
 }
 
-/// Returns the words for a cause that follow `it is` or `they are`.
-fn in_short(cause: &str) -> &str {
-    match OmitReason::ALL.into_iter().find(|reason| reason.explain() == cause) {
-        Some(OmitReason::Binary | OmitReason::BinarySource) => "binary",
-        Some(OmitReason::TooLarge) => "too large",
-        Some(OmitReason::Submodule) => "in another repository",
-        Some(OmitReason::LfsPointer) => "in Git LFS",
-        Some(OmitReason::Missing) => "missing on the server",
-        Some(OmitReason::Corrupt) => "unreadable",
-        Some(OmitReason::NoDefinitions) => "too large or too complex",
-        Some(OmitReason::SomeDefinitions) => "over the limit on definitions",
-        _ => cause,
+/// Returns the words that follow `it is` or `they are`.
+fn in_short(reason: OmitReason) -> &'static str {
+    match reason {
+        OmitReason::Binary | OmitReason::BinarySource => "binary",
+        OmitReason::TooLarge => "too large",
+        OmitReason::Submodule => "in another repository",
+        OmitReason::LfsPointer => "in Git LFS",
+        OmitReason::Missing => "missing on the server",
+        OmitReason::Corrupt => "unreadable",
+        OmitReason::NoDefinitions => "too large or too complex",
+        OmitReason::SomeDefinitions => "over the limit on definitions",
+        other => other.explain(),
     }
 }
 
-/// Describes a gap that lists names. One without a template has its message, followed by the names.
+/// Describes a gap that lists names. One without a sentence has its message, followed by the names.
 fn of_listed(gap: &Skipped, most: usize) -> Vec<Phrase> {
     let message = gap.message.as_str();
-    let is_manifest = gap.gap_reason() == Some(GapReason::ManifestUnread);
-    let is_unread = message.starts_with("symbols of some files are still being read");
-    let list = match gap.cause() {
-        // A repository whose name was lost is listed by its id.
-        Some(GapCause::Damaged) => List::of(gap, most, |_| None),
-        _ if is_manifest || message.contains("these submodules") => List::of(gap, most, file),
-        None if !is_unread && gap.repositories.is_none() => List::of(gap, most, |_| None),
-        _ => List::of(gap, most, repository),
+    let (list, joint) = match &gap.repositories {
+        Some(repositories) if !gap.cause().is_some_and(GapCause::names_repositories) => {
+            (List::of_repositories(repositories, most), "; repositories: ")
+        }
+        _ if gap.cause.is_none() && !gap.items.is_empty() => {
+            return vec![Phrase::plain(format!("{message}: {}", gap.items.join(", ")))];
+        }
+        _ => (List::of_items(&gap.listed(), most), ": "),
     };
     if list.named.is_empty() {
         return vec![Phrase::plain(message)];
     }
-    let template = match gap.cause() {
-        Some(cause) => template_for(cause),
-        None if is_manifest => Some(
-            "{} may have the package in a version that could not be read; check {it|them}, then exclude {it|them} with `-path:`",
-        ),
-        None if is_unread => Some(
-            "the definitions of {} are still being read; `aeterna repo status` shows the progress",
-        ),
-        None if message == PIN_NOT_FETCHED => Some(
-            "the pinned {commit|commits} of {} {is|are} not on this server: only a commit that a branch or tag contains \
-             is fetched by `aeterna repo add --submodules{name}`",
-        ),
-        None if message.starts_with("no repository that you may search has the URL") => Some(
-            "no repository that you may search has the URL of the {submodule|submodules} {}; \
-             `aeterna repo add --submodules{name}` {adds it|with the parent's name adds them}",
-        ),
-        None => None,
-    };
-    let Some(template) = template else {
-        let is_of_shards = gap.repositories.is_some() && gap.cause().is_none();
-        let joint = if is_of_shards { "; repositories: " } else { ": " };
-        return [vec![Phrase::plain(format!("{message}{joint}"))], list.phrases()].concat();
-    };
-    list.sentence(template)
-}
-
-fn template_for(cause: GapCause) -> Option<&'static str> {
-    Some(match cause {
-        GapCause::Waiting => {
-            "{} {is|are} not indexed yet; `aeterna repo status` shows the progress"
-        }
-        GapCause::Failed => "{} could not be indexed; `aeterna repo show{name}` says why",
-        GapCause::Archived => {
-            "{} {is|are} archived; restore {it|them} with `aeterna repo restore{name}`, or exclude {it|them} with `-repo:`"
-        }
-        GapCause::Stale => {
-            "{} may be out of date, as {its|their} updates fail; `aeterna repo show{name}` says why"
-        }
-        GapCause::Damaged => "a part of the index was damaged, and {} {is|are} being indexed again",
-        GapCause::UnevenParts => {
-            "{} {is|are} indexed in parts, of which some are missing or of another commit"
-        }
-        GapCause::LastChangesUnread => {
-            "the last changes of the files in {} are still being read; `aeterna repo status` shows the progress"
-        }
-        GapCause::OwnersUnknown => {
-            "the owners of some files in {} are not known: `CODEOWNERS` is too large, or the repository is indexed in parts"
-        }
-        GapCause::WithoutIssues => {
-            "the issues and wikis of {} are not indexed, or you may not read them"
-        }
-        GapCause::PullRequestsWaiting => "the pull requests of {} are not indexed yet",
-        GapCause::PullRequestsFailed => {
-            "the pull requests of {} could not be indexed; `aeterna repo show{name}` says why"
-        }
-        GapCause::PullRequestLeftOut => "the latest files of {} are not indexed",
-        GapCause::TooManyPullRequests => {
-            "{} {has|have} too many open pull requests to index all of them"
-        }
-        GapCause::PullRequestsWithheld => {
-            "the forge does not list the pull requests of {}, or shows them only to members"
-        }
-        GapCause::PullRequestsOutdated => {
-            "the last update of the pull requests of {} failed; the server's log has the cause"
-        }
-        GapCause::PullRequestPending => "{} {is|are} still being indexed",
-        GapCause::PullRequestsUnread => "the pull requests of {} are still being read",
-        GapCause::WithoutPullRequests => {
-            "the pull requests of {} are not indexed, or you may not read them"
-        }
-        GapCause::HistoryUnread => {
-            "the history of {} is still being read; `aeterna repo status` shows the progress"
-        }
-        GapCause::HistoryLimited => {
-            "{} {has|have} more commits than are indexed (`history.max_commits`); add `after:`"
-        }
-        GapCause::HistoryShallow => "the server lacks older commits of {}, as in a shallow clone",
-        GapCause::HistoryOutdated => {
-            "the history of {} is being read again, as this version also indexes the changes of merges and lock files"
-        }
-        GapCause::HistoryArchived => {
-            "the history of {} is archived for lack of use; a search with `repo:` starts its restore"
-        }
-        GapCause::AccessUnconfirmed => return None,
-    })
+    match gap.cause().and_then(GapCause::sentence) {
+        Some(template) => list.sentence(template),
+        None => [vec![Phrase::plain(format!("{message}{joint}"))], list.phrases()].concat(),
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@ use aeterna_index::search::{Gap, GapReason, SearchOutcome};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::search::{Count, Relation};
+use crate::navigation::{REPOSITORY_ARCHIVED, REPOSITORY_STALE};
+use crate::search::{Count, Relation, Skipped};
 
 /// How far an answer can be relied on, from best to worst. Several pages have the worst value of any of them.
 #[derive(
@@ -25,6 +26,17 @@ pub enum Completeness {
 }
 
 impl Completeness {
+    /// Derives the value for a response that lacks it: a lookup or a count.
+    pub fn decode(is_complete: bool, skipped: &[Skipped]) -> Self {
+        let of_gap = |gap: &Skipped| match gap.reason.as_str() {
+            REPOSITORY_ARCHIVED | REPOSITORY_STALE | "notPermitted" | "noScipIndex" => {
+                Self::Indexed
+            }
+            _ => gap.to_gap().as_ref().map_or(Self::Truncated, Self::from),
+        };
+        Self::of_gaps(is_complete, skipped.iter().map(of_gap))
+    }
+
     /// An incomplete answer without gaps has ended early.
     pub(crate) fn of_gaps(is_complete: bool, gaps: impl Iterator<Item = Self>) -> Self {
         if is_complete { Self::Complete } else { gaps.max().unwrap_or(Self::Truncated) }
@@ -64,7 +76,6 @@ pub fn total(count: Count) -> String {
 mod tests {
     use super::Completeness::{Complete, Indexed, Truncated, Uncertain};
     use super::*;
-    use crate::search::Skipped;
 
     #[test]
     fn the_worst_gap_decides_whatever_its_message() {
@@ -95,8 +106,7 @@ mod tests {
             ("indexStale", Uncertain),
             ("noScipIndex", Indexed),
         ] {
-            let gap = Gap::new(GapReason::MatchLimit, "");
-            let skipped = Skipped { reason: reason.to_owned(), ..gap.into() };
+            let skipped = Skipped::new(reason, "");
             assert_eq!(Completeness::decode(false, &[skipped]), expected, "{reason}");
         }
     }

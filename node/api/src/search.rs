@@ -11,6 +11,7 @@ use super::order::Order;
 use super::origin::{PullRequest, Submodule};
 use super::question::SearchMode;
 use super::report::Completeness;
+pub use crate::gap_subject::GapSubject;
 
 /// The query and options of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams, ToSchema)]
@@ -353,6 +354,16 @@ pub struct Skipped {
     /// Reason code: `shardRestoring`, `shardUnavailable`, `shardTimeout`, `matchLimit`, `revisionNotIndexed`,
     /// `fileNotIndexed`, `indexStale` or `repositoryNotIndexed`.
     pub reason: String,
+    /// The precise cause, such as `failed`, `historyShallow` or `submodulePinMissing`; the reason if there is nothing more
+    /// to say. Later releases add causes. Servers before 0.7.0 send neither this, nor `subjects` or `more`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// What is missing: all shards, or the first few of other things. `items` has the same as text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subjects: Vec<GapSubject>,
+    /// Number of further subjects, which are not listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub more: Option<Count>,
     /// Human-readable reason.
     pub message: String,
     /// Names of the affected items; at most ten. If there are more, `repositories` counts them, or the last item reads

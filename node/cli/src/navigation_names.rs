@@ -134,12 +134,7 @@ async fn search(client: &Client, query: Query, files: usize) -> Result<Candidate
 }
 
 fn limit_reached() -> Skipped {
-    Skipped {
-        reason: "limitReached".to_owned(),
-        message: "more files define this name; add its type or `--repo`".to_owned(),
-        items: Vec::new(),
-        repositories: None,
-    }
+    Skipped::new("limitReached", "more files define this name; add its type or `--repo`")
 }
 
 fn places(result: &SearchResult) -> Vec<Place> {

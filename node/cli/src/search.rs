@@ -500,19 +500,23 @@ fn print_unexplained_gap(answer: &SearchAnswer) {
 }
 
 fn is_of_failed_shards(skipped: &Skipped) -> bool {
-    skipped.repositories.is_some()
-        && skipped.cause().is_none()
-        && skipped.reason != GapReason::IndexStale.as_str()
-        && !skipped.subjects().is_empty()
+    repositories_of_failed_shards(skipped).is_some()
+}
+
+fn repositories_of_failed_shards(skipped: &Skipped) -> Option<String> {
+    let repositories = skipped.repositories.as_ref()?;
+    let has_failed = skipped.is_of_shards() && skipped.reason != GapReason::IndexStale.as_str();
+    (has_failed && !repositories.names.is_empty()).then(|| repositories.list())
 }
 
 pub(crate) fn skipped_line(skipped: &Skipped) -> String {
-    let line = if is_of_failed_shards(skipped) {
-        // Only the JSON output has the full reason.
-        let reason = skipped.message.split(": ").next().unwrap_or_default();
-        format!("not searched: {} ({reason})", skipped.subjects())
-    } else {
-        format!("incomplete: {}", skipped.sentence())
+    let line = match repositories_of_failed_shards(skipped) {
+        Some(names) => {
+            // Only the JSON output has the full reason.
+            let reason = skipped.message.split(": ").next().unwrap_or_default();
+            format!("not searched: {names} ({reason})")
+        }
+        None => format!("incomplete: {}", skipped.sentence()),
     };
     printable(line.as_bytes())
 }
@@ -527,7 +531,10 @@ mod tests {
         let count = json!({"value": 0, "relation": "gte"});
         let shards = json!({"total": 2, "answered": 1, "failed": 1});
         let skipped = reasons.iter().map(|reason| {
-            json!({"reason": reason, "message": "node-4 does not answer: why", "items": ["shard 4", "shard 5"]})
+            json!({
+                "reason": reason, "cause": reason, "subjects": [{"shard": 4}, {"shard": 5}],
+                "message": "node-4 does not answer: why", "items": ["shard 4", "shard 5"],
+            })
         });
         serde_json::from_value(json!({
             "results": [], "complete": false, "skipped": skipped.collect::<Vec<_>>(), "alerts": [], "nextCursor": null,

@@ -8,8 +8,8 @@ use super::answer::Answer;
 
 #[derive(Debug)]
 pub(crate) struct Gaps {
-    /// The first page's messages about omitted files. Later pages repeat them with different counts.
-    reported: Vec<String>,
+    /// The first page's gaps about omitted files. Later pages repeat them with different counts.
+    reported: Vec<Skipped>,
 }
 
 impl Gaps {
@@ -19,12 +19,15 @@ impl Gaps {
         if found.alerts.iter().all(|alert| alert.code != CHANGES_OMITTED) {
             Note::all(&[], &gaps, LISTED_ITEMS).iter().for_each(|one| answer.gap(one.to_string()));
         }
-        Self { reported: gaps.into_iter().map(|gap| gap.message).collect() }
+        Self { reported: gaps }
     }
 
     /// Notes all other gaps of a page.
     pub(crate) fn note(&self, found: &SearchAnswer, answer: &mut Answer) {
-        let new = found.skipped.iter().filter(|skipped| !self.reported.contains(&skipped.message));
+        let new = found
+            .skipped
+            .iter()
+            .filter(|skipped| !self.reported.iter().any(|one| one.is_like(skipped)));
         new.for_each(|skipped| answer.gap(skipped.sentence()));
         if !found.complete && found.skipped.is_empty() {
             answer.gap("some files that may match were not searched".to_owned());

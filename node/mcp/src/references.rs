@@ -66,9 +66,7 @@ pub(crate) async fn find(
     }
     let unread = unread_symbols(api, &name, filter).await;
     let page = first_page(api, &filtered(&query, filter)?, Content::Lines(context), answer).await?;
-    for gap in
-        unread.iter().filter(|gap| page.found.skipped.iter().all(|one| one.message != gap.message))
-    {
+    for gap in unread.iter().filter(|gap| page.found.skipped.iter().all(|one| !one.is_like(gap))) {
         answer.gap(format!("definitions may be listed as uses: {}", gap.message));
     }
     note_alerts(api, &page, answer).await?;

@@ -146,13 +146,7 @@ async fn answer(call: Call, lookup: Lookup) -> Result<Json<Navigation>, Problem>
         let start = Start { file, read, context };
         start.navigate(&workspace, lookup, &offsets, page).map(|mut found| {
             if needs_hint && found.name.is_some() && found.results.is_empty() {
-                let (reason, message) = ("notPermitted".to_owned(), SIGN_IN_HINT.to_owned());
-                found.skipped.push(Skipped {
-                    reason,
-                    message,
-                    items: Vec::new(),
-                    repositories: None,
-                });
+                found.skipped.push(Skipped::new("notPermitted", SIGN_IN_HINT));
             }
             Json(found)
         })

@@ -197,13 +197,11 @@ impl Workspace {
     }
 
     pub(crate) fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
-        let items = item.map(str::to_owned).into_iter().collect();
-        self.add_gap(Skipped {
-            reason: reason.to_owned(),
-            message: message.to_owned(),
-            items,
-            repositories: None,
-        });
+        let mut gap = Skipped::new(reason, message);
+        if let Some(item) = item {
+            gap.add_name(item);
+        }
+        self.add_gap(gap);
     }
 
     pub(crate) fn limit_reached(&self, message: &str) {

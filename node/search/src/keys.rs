@@ -53,7 +53,9 @@ impl Search<'_> {
             let (results, outcome) =
                 self.collect(&request.with_ranges(matches).with_context(context))?;
             for gap in outcome.skipped.into_iter().map(Skipped::from_gap) {
-                if !gaps.iter().any(|known| known.reason == gap.reason && known.items == gap.items)
+                if !gaps
+                    .iter()
+                    .any(|known| known.reason == gap.reason && known.subjects == gap.subjects)
                 {
                     gaps.push(gap);
                 }

@@ -143,7 +143,7 @@ pub(crate) fn check_repositories(
                 .skipped
                 .iter()
                 .filter(|gap| gap.cause() == Some(GapCause::HistoryArchived));
-            gaps.flat_map(|gap| gap.items.iter().cloned()).collect()
+            gaps.flat_map(|gap| &gap.subjects).filter_map(|one| one.repository.clone()).collect()
         }
     };
     restore_histories(state, caller, &archived);

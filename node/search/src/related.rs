@@ -195,7 +195,7 @@ fn is_sentence_with_colon(request: &Request, problem: &Problem) -> bool {
 /// Returns an alert for the items that the search for related results skipped, except those already in `reported`.
 pub(crate) fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<SearchNotice> {
     let is_new = |gap: &Skipped| {
-        !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
+        !reported.iter().any(|other| other.reason == gap.reason && other.subjects == gap.subjects)
     };
     let messages: Vec<String> = gaps.into_iter().filter(is_new).map(|gap| gap.sentence()).collect();
     let message = format!("related results may be missing: {}", messages.join("; "));
@@ -262,19 +262,19 @@ fn remember_few(few: &mut Option<Vec<FileKey>>, ranked: &[Ranked]) {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_index::search::GapItem;
+
     use super::*;
 
     #[test]
     fn gaps_are_reported_once() {
-        let gap = |reason: &str, item: &str| Skipped {
-            reason: reason.to_owned(),
-            message: format!("{reason} of {item}"),
-            items: vec![item.to_owned()],
-            repositories: None,
+        let gap = |reason: &str, shard: u32| Skipped {
+            subjects: vec![GapItem::Shard(shard).into()],
+            ..Skipped::new(reason, format!("{reason} of shard {shard}"))
         };
-        let reported = [gap("shardUnavailable", "shard 1")];
+        let reported = [gap("shardUnavailable", 1)];
         assert!(incomplete(reported.to_vec(), &reported).is_none());
-        let gaps = vec![gap("shardUnavailable", "shard 1"), gap("shardTimeout", "shard 2")];
+        let gaps = vec![gap("shardUnavailable", 1), gap("shardTimeout", 2)];
         let alert = incomplete(gaps, &reported).map(|alert| (alert.code, alert.message));
         let message = "related results may be missing: shardTimeout of shard 2";
         assert_eq!(alert, Some((RELATED_INCOMPLETE.to_owned(), message.to_owned())));

@@ -28,7 +28,8 @@ pub use counting::CountMethod;
 pub use dependencies::{affects_dependencies, decides_dependencies};
 pub use gaps::cause::{GapCause, HISTORY_ARCHIVED};
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
-pub use gaps::gap::{Gap, GapItem, GapReason};
+pub use gaps::gap::{Gap, GapReason};
+pub use gaps::item::{GapItem, GapSubject};
 pub use gaps::ledger::CatalogFacts;
 pub use gaps::parts::{CoveredPart, PartSelection};
 pub use history::OmittedKind;
@@ -55,7 +56,6 @@ pub use results::summary::SourceSummary;
 pub use running::budget::Cancel;
 pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
-pub use submodules::mounted::PIN_NOT_FETCHED;
 pub use submodules::{
     FoundSubmodule, Gitlinks, Mount, Parent, SELECTS_SUBMODULES, SubmoduleReport, SubmoduleScope,
     SubmoduleStep,

@@ -84,7 +84,8 @@ fn omitted_files_are_listed_with_their_reasons() {
     let mut listed = items(&response.skipped[0]);
     listed.sort();
     assert_eq!(listed, reasons);
-    assert_eq!(response.skipped[0].files, ["a/b:corrupt", "a/b:large", "a/b:missing"]);
+    let files = Vec::from_iter(response.skipped[0].files.iter().map(ToString::to_string));
+    assert_eq!(files, ["a/b:corrupt", "a/b:large", "a/b:missing"]);
     let strict = SearchRequest { require_complete: true, ..request("text") };
     assert!(matches!(search(&set, &strict), Err(SearchFailure::Incomplete(_))));
 }

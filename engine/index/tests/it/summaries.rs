@@ -1,6 +1,10 @@
-//! Tests the JSON in which nodes exchange summaries, and the decoding of gaps from the API.
+//! Tests the JSON in which nodes exchange summaries.
 
-use aeterna_index::search::{Gap, GapCause, GapItem, GapReason, PartSelection, SourceSummary};
+use std::collections::BTreeSet;
+
+use aeterna_index::search::{
+    Gap, GapCause, GapItem, GapReason, GapSubject, PartSelection, SourceSummary,
+};
 use serde_json::{Value, json};
 
 fn gap(reason: &str, items: &[&str]) -> Value {
@@ -77,25 +81,46 @@ fn a_summary_is_sent_as_the_previous_release_reads_it() {
     // 0.6.0 needs these two lists only from the releases before it.
     expected.as_object_mut().unwrap().retain(|key, _| key != "unindexed" && key != "archived");
     expected["skipped"][0]["reason"] = json!("repositoryNotIndexed");
+    for (place, name) in [(0, "acme/new"), (1, "acme/shop"), (5, "acme/old")] {
+        expected["gapDetails"][place]["subjects"] = json!([{"repository": name}]);
+    }
     assert_eq!(json!(summary), expected);
     assert_eq!(serde_json::from_value::<SourceSummary>(expected).unwrap(), summary);
 }
 
 #[test]
-fn the_message_of_a_gap_in_the_api_tells_its_finer_reason() {
-    let too_early =
-        "no commit of this branch is that old in the selected repositories; choose a later date";
-    let shallow = "the server lacks older commits of these repositories, as in a shallow clone";
-    let unchanged = "the last change of some files that may match is unknown";
-    let submodule = "the query selects files whose text is not in their repository";
-    for (code, message, expected) in [
-        ("revisionNotIndexed", too_early, Some(GapReason::NoCommitThatOld)),
-        ("indexStale", shallow, Some(GapReason::HistoryCut)),
-        ("fileNotIndexed", unchanged, Some(GapReason::LastChangeUnknown)),
-        ("fileNotIndexed", submodule, Some(GapReason::TextElsewhere)),
-        ("shardTimeout", shallow, Some(GapReason::ShardTimeout)),
-        ("other", shallow, None),
-    ] {
-        assert_eq!(Gap::decode(code, message, &[]).map(|gap| gap.reason), expected, "{message}");
+fn causes_and_subjects_are_recovered_from_the_texts_of_the_previous_release() {
+    let mention = GapSubject {
+        line: Some(3),
+        remark: Some("line 3: `left-pad (1.0)`".to_owned()),
+        ..GapSubject::file("acme/shop", "go.sum")
+    };
+    let change =
+        GapSubject { commit: Some("12ab".to_owned()), ..GapSubject::file("acme/shop", "a (1)") };
+    let mut summary: SourceSummary = serde_json::from_value(released_summary()).unwrap();
+    summary.skipped = vec![
+        GapCause::ManifestsUnreadable.gap().with_subjects([mention]),
+        GapCause::VendoredChangesOmitted.gap().with_subjects([change]),
+        GapCause::SymbolsUnread.gap().with_names(["acme/shop"]),
+    ];
+    let mut sent = json!(summary);
+    for place in 0..summary.skipped.len() {
+        sent["gapDetails"][place] = details(None, 0);
     }
+    assert_eq!(serde_json::from_value::<SourceSummary>(sent).unwrap(), summary);
+}
+
+#[test]
+fn a_gap_with_an_unknown_cause_keeps_its_reason_and_message() {
+    let mut sent = released_summary();
+    sent["gapDetails"][0] = details(Some("later"), 0);
+    let summary: SourceSummary = serde_json::from_value(sent).unwrap();
+    let expected = Gap::new(GapReason::RepositoryNotIndexed, "some words").with_names(["acme/new"]);
+    assert_eq!(summary.skipped[0], expected);
+}
+
+#[test]
+fn every_cause_has_its_own_message() {
+    let messages = BTreeSet::from_iter(GapCause::ALL.iter().map(|cause| cause.gap().message));
+    assert_eq!(messages.len(), GapCause::ALL.len());
 }

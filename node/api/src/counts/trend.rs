@@ -99,8 +99,7 @@ impl TrendProgress {
         let message = format!(
             "only {counted} of {total} repositories were counted in time; `aeterna trend` counts all"
         );
-        let reason = GapReason::ShardTimeout.as_str().to_owned();
-        Skipped { reason, message, items: Vec::new(), repositories: None }
+        Skipped::new(GapReason::ShardTimeout.as_str(), message)
     }
 }
 

@@ -15,55 +15,81 @@ fn subjects(note: &Note) -> Vec<Subject> {
     note.phrases.iter().filter_map(|phrase| phrase.subject.clone()).collect()
 }
 
+fn file(path: &str) -> engine::GapSubject {
+    engine::GapSubject::file("a/b", path)
+}
+
+fn large_files(count: u64, paths: &[&str]) -> Skipped {
+    let mut gap = GapCause::FilesOmitted.gap();
+    gap.items.push(GapItem::Omitted { count, reason: OmitReason::TooLarge });
+    gap.files.extend(paths.iter().copied().map(file));
+    Skipped::from_gap(gap)
+}
+
 #[test]
 fn counted_files_are_named_if_the_answer_names_them() {
-    let large = |count: u32| format!("{count}: {}", OmitReason::TooLarge.explain());
-    let (one, two, five) = (large(1), large(2), large(5));
-    for (items, expected) in [
-        (vec![&*one, "a/b:c (1).txt"], "a/b:c (1).txt is not searched, because it is too large"),
+    let mut of_two_searches = large_files(2, &["c"]);
+    of_two_searches.add_items(&large_files(1, &["c"]));
+    for (gap, expected) in [
+        (large_files(1, &["c (1).txt"]), "a/b:c (1).txt is not searched, because it is too large"),
         (
-            vec![&*five, "a/b:c", "a/b:d", "a/b:e"],
+            large_files(5, &["c", "d", "e"]),
             "a/b:c, a/b:d and 3 more files are not searched, because they are too large",
         ),
+        (of_two_searches, "a/b:c and 1 more file are not searched, because they are too large"),
         (
-            vec![&*two, "a/b:c", &*one],
-            "a/b:c and 1 more file are not searched, because they are too large",
-        ),
-        (
-            vec![&*two],
+            large_files(2, &[]),
             "2 files are not searched, because they are too large; `repo not-indexed` lists them",
         ),
     ] {
-        assert_eq!(gap("fileNotIndexed", "left out", &items).sentence(), expected);
+        assert_eq!(gap.sentence(), expected);
     }
 }
 
 #[test]
 fn repositories_are_the_subject_of_their_sentence() {
-    let note = |cause: GapCause, names: &[&str]| {
-        Note::of_gap(&Skipped::from_gap(cause.gap().with_names(names.iter().copied())), 2)
-    };
-    let failed = note(GapCause::Failed, &["a/b"]);
+    let note = |gap: engine::Gap| Note::of_gap(&Skipped::from_gap(gap), 2);
+    let failed = note(GapCause::Failed.gap().with_names(["a/b"]));
     assert_eq!(failed.to_string(), "a/b could not be indexed; `aeterna repo show a/b` says why");
+    let remark = Some("searched back to 2020-01-01".to_owned());
+    let first = engine::GapSubject { remark, ..engine::GapSubject::repository("a/b") };
     let unread =
-        note(GapCause::HistoryUnread, &["a/b (searched back to 2020-01-01)", "a/c", "a/d"]);
+        note(GapCause::HistoryUnread.gap().with_subjects([first]).with_names(["a/c", "a/d"]));
     assert_eq!(
         unread.to_string(),
         "the history of a/b (searched back to 2020-01-01), a/c and 1 more is still being read; \
          `aeterna repo status` shows the progress"
     );
     assert_eq!(subjects(&unread), ["a/b", "a/c"].map(|name| Subject::Repository(name.to_owned())));
-    let pin = gap("repositoryNotIndexed", PIN_NOT_FETCHED, &["a/b:lib"]).sentence();
+    let pin = note(GapCause::SubmodulePinMissing.gap().with_subjects([file("lib")])).to_string();
     assert!(pin.contains("a branch or tag") && pin.ends_with("--submodules a/b`"), "{pin}");
-    assert_eq!(gap("later", "unknown {}", &["x", "y"]).sentence(), "unknown {}: x and y");
+}
+
+#[test]
+fn a_note_follows_the_cause_whatever_the_message() {
+    let mut skipped = Skipped::from_gap(GapCause::Failed.gap().with_names(["a/b"]));
+    let sentence = skipped.sentence();
+    skipped.message = "other {} words".to_owned();
+    skipped.items.clear();
+    assert_eq!(skipped.sentence(), sentence);
+    skipped.cause = Some("later".to_owned());
+    assert_eq!(skipped.sentence(), "other {} words: a/b");
+}
+
+#[test]
+fn a_gap_of_the_previous_release_is_printed_as_it_comes() {
+    let old = gap("fileNotIndexed", "left out", &["2: too large", "a/b:c", "and 4 more"]);
+    assert_eq!(old.sentence(), "left out: 2: too large, a/b:c, and 4 more");
 }
 
 #[test]
 fn omitted_changes_share_one_note_with_the_offer() {
-    let of = |kind: &str, items: &[&str]| {
-        gap("fileNotIndexed", &format!("large changes of {kind} files are not indexed"), items)
+    let changes = |kind: OmittedKind, path: &str, unlisted: u64| {
+        let change = engine::GapSubject { commit: Some("12".to_owned()), ..file(path) };
+        Skipped::from_gap(engine::Gap { unlisted, ..kind.cause().gap().with_subjects([change]) })
     };
-    let gaps = [of("vendored", &["a/b@12:v.go", "and 4 more"]), of("generated", &["a/b@34:g.go"])];
+    let gaps =
+        [changes(OmittedKind::Vendored, "v.go", 4), changes(OmittedKind::Generated, "g.go", 0)];
     let notes = Note::all(&[alert(CHANGES_OMITTED, "6 changes", "x -is:vendored")], &gaps, 10);
     let [note] = notes.as_slice() else { panic!("{notes:?}") };
     assert!(note.to_string().starts_with("a/b@12:v.go and 5 more changes are not searched"));

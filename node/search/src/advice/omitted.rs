@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_index::search::{Gap, OmittedKind};
+use aeterna_index::search::{Gap, GapSubject, OmittedKind};
 use aeterna_node_api::indexing::grouped;
 use aeterna_node_api::notes::CHANGES_OMITTED;
 use aeterna_node_api::search::SearchNotice;
@@ -58,14 +58,14 @@ fn names_derived_path(query: &Query) -> bool {
     })
 }
 
-/// Returns a regular expression for the paths in `repository@commit:path`, unless some are unknown.
+/// Returns a regular expression for the paths of the changes, unless some are unknown.
 fn paths_of(gap: &Gap) -> Option<String> {
-    let path = |name: &str| {
-        let (_, path) = name.split_once(':')?;
+    let path = |change: &GapSubject| {
+        let path = change.path.as_deref()?;
         let is_exact =
             !path.is_empty() && !path.contains(|c: char| c.is_control() || c == '\u{fffd}');
         is_exact.then(|| escaped(path))
     };
-    let paths: BTreeSet<String> = gap.names().map(path).collect::<Option<_>>()?;
+    let paths: BTreeSet<String> = gap.subjects().map(path).collect::<Option<_>>()?;
     (!gap.is_cut()).then(|| format!("^({})$", Vec::from_iter(paths).join("|")))
 }

@@ -132,7 +132,7 @@ impl Advisor<'_> {
         let (typed, written) = (self.typed(), text_of(filter)?);
         let gap = answer.skipped.iter().position(|gap| {
             gap.reason == GapReason::RevisionNotIndexed.as_str()
-                && gap.items.iter().any(|item| item == written)
+                && gap.subjects.iter().any(|one| one.name.as_deref() == Some(written))
         });
         if gap.is_none() && !super::is_empty(answer) {
             return None;
@@ -149,8 +149,9 @@ impl Advisor<'_> {
         }
         // The index takes a date on an unknown branch for a date before the branch's first commit.
         let gap = gap.and_then(|at| answer.skipped.get_mut(at));
-        if let Some(gap) = gap.filter(|gap| past.before.is_some() && gap.items.len() == 1) {
+        if let Some(gap) = gap.filter(|gap| past.before.is_some() && gap.subjects.len() == 1) {
             NO_REVISION.clone_into(&mut gap.message);
+            gap.cause = Some(gap.reason.clone());
         }
         // `repo:NAME@REVISION` would select no repository.
         let mut repositories = typed.conditions();

@@ -48,7 +48,7 @@ pub(super) struct Tally {
 
 impl Tally {
     fn skip(&mut self, gap: Gap) {
-        if self.gaps.iter().all(|known| known.message != gap.message) {
+        if self.gaps.iter().all(|known| !known.is_like(&gap)) {
             self.gaps.push(gap);
         }
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{Gap, GapCause, GapReason, new_query};
+use aeterna_index::search::{Gap, GapCause, GapReason, GapSubject, new_query};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{FacetValue, LISTED_ITEMS, SearchNotice, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
@@ -160,7 +160,8 @@ impl<'a> Turns<'a> {
         let others =
             names.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
         let message = "the default branch of these repositories is not indexed; name a branch, or exclude them";
-        let gap = Gap::new(GapReason::RevisionNotIndexed, message).with_names(others);
+        let gap = Gap::new(GapReason::RevisionNotIndexed, message)
+            .with_subjects(others.map(GapSubject::repository));
         gaps.extend(Some(gap).filter(|gap| !gap.items.is_empty()));
         Ok(gaps)
     }

@@ -7,7 +7,7 @@ use aeterna_access::Actor;
 use aeterna_cluster::name::ShardId;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Gap, GapReason, Visible};
+use aeterna_index::search::{Gap, GapReason, GapSubject, Visible};
 use aeterna_node_service::access::Access;
 use aeterna_query::Query;
 use aeterna_repo::RepoManager;
@@ -153,8 +153,8 @@ fn warning(outdated: Vec<(String, RepositoryId)>, what: &str) -> Option<Gap> {
         1 => format!("1 repository has {what}"),
         count => format!("{count} repositories have {what}"),
     };
-    let names = outdated.into_iter().take(LISTED).map(|(name, _)| name);
-    Some(Gap::new(GapReason::IndexStale, message).with_names(names))
+    let listed = outdated.into_iter().take(LISTED).map(|(name, _)| GapSubject::repository(name));
+    Some(Gap::new(GapReason::IndexStale, message).with_subjects(listed))
         .filter(|gap| !gap.items.is_empty())
 }
 

@@ -78,7 +78,10 @@ impl<'a> Side<'a> {
             self.search.collect(&request).map_err(|problem| problem.detail().to_owned())?;
         let mut gaps = self.gaps.borrow_mut();
         for gap in outcome.skipped.into_iter().map(Skipped::from_gap) {
-            if !gaps.iter().any(|known| known.reason == gap.reason && known.items == gap.items) {
+            if !gaps
+                .iter()
+                .any(|known| known.reason == gap.reason && known.subjects == gap.subjects)
+            {
                 gaps.push(gap);
             }
         }

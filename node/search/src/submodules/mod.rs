@@ -136,7 +136,7 @@ pub(crate) fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
     outcome.facets.iter_mut().for_each(|facets| facets.exact = false);
     outcome.has_exact_repositories = false;
     outcome.complete = false;
-    if outcome.skipped.iter().all(|known| known.message != gap.message) {
+    if outcome.skipped.iter().all(|known| !known.is_like(&gap)) {
         outcome.skipped.push(gap);
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Gap, GapReason, Gitlinks, Mount, Ranked, SubmoduleStep};
+use aeterna_index::search::{
+    Gap, GapCause, GapReason, GapSubject, Gitlinks, Mount, Ranked, SubmoduleStep,
+};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::submodules::{MAX_DEPTH, resolve};
 use aeterna_query::Query;
@@ -20,13 +22,6 @@ use crate::run::{Next, Search};
 /// A submodule counts once for each of its pinned commits.
 const MAX_SUBMODULES: usize = 1_000;
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
-
-const NOT_INDEXED: &str = "no repository that you may search has the URL of these submodules; `aeterna repo add \
-    --submodules` with the parent's name adds them";
-const NO_URL: &str = "these submodules have no URL in an indexed `.gitmodules`; correct that file, or exclude them \
-    with `-path:`";
-const NO_CATALOG: &str =
-    "the repositories of these submodules could not be looked up in the database; try again";
 
 pub(super) struct Found {
     /// Their order is the same on all nodes.
@@ -118,19 +113,20 @@ struct Finder<'a> {
 impl Finder<'_> {
     fn mounts(&mut self, listing: Gitlinks) -> Vec<Mount> {
         let Gitlinks { parent, holder, folder, gitmodules, mut links, optional } = listing;
-        let name = |path: &str| format!("{}:{folder}{path}", parent.info.name);
+        let submodule = |path: &str| GapSubject::file(&parent.info.name, format!("{folder}{path}"));
         // Releases up to 0.3.0 report `fileNotIndexed` for a path into a submodule.
         let missing = match self.search.request.query().submodules() {
             Some(true) => GapReason::RepositoryNotIndexed,
             _ => GapReason::FileNotIndexed,
         };
+        let missing = |cause: GapCause| Gap { reason: missing, ..cause.gap() };
         links.sort_unstable();
         for (path, ..) in links.split_off(links.len().min(self.room)) {
             let message = format!(
                 "a search includes at most {MAX_SUBMODULES} submodules in {MAX_DEPTH} levels; select fewer with \
                  `repo:`, `rev:` or `path:`"
             );
-            self.skip(GapReason::MatchLimit, &message, name(&path));
+            self.skip(Gap::new(GapReason::MatchLimit, message), submodule(&path));
         }
         self.room -= links.len();
         let files =
@@ -148,7 +144,7 @@ impl Finder<'_> {
                     file.iter().find(|one| String::from_utf8_lossy(&one.path) == *path)
                 else {
                     if !optional.contains(path) {
-                        self.skip(missing, NO_URL, name(path));
+                        self.skip(missing(GapCause::SubmoduleWithoutUrl), submodule(path));
                     }
                     continue;
                 };
@@ -160,10 +156,10 @@ impl Finder<'_> {
         let (repositories, mut mounts) = (self.look_up(holder, &declared), Vec::<Mount>::new());
         for (number, path, commit, revision) in pins {
             match repositories.get(number) {
-                None => self.skip(GapReason::IndexStale, NO_CATALOG, name(path)),
+                None => self.skip(GapCause::SubmoduleLookupFailed.gap(), submodule(path)),
                 Some(None) if optional.contains(path) => {}
                 Some(None) => {
-                    self.skip(missing, NOT_INDEXED, name(path));
+                    self.skip(missing(GapCause::SubmoduleNotAdded), submodule(path));
                 }
                 Some(Some(own))
                     if folder.is_empty()
@@ -216,10 +212,7 @@ impl Finder<'_> {
         Vec::new()
     }
 
-    fn skip(&mut self, reason: GapReason, message: &str, name: String) {
-        match self.gaps.iter_mut().find(|gap| gap.message == message) {
-            Some(gap) => gap.add_name(name),
-            None => self.gaps.push(Gap::new(reason, message).with_names([name])),
-        }
+    fn skip(&mut self, gap: Gap, submodule: GapSubject) {
+        gap.with_subjects([submodule]).append_to(&mut self.gaps);
     }
 }

@@ -110,7 +110,7 @@ fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<(bool, Html)> {
     let mut merged = Vec::new();
     gaps.for_each(|gap| add_gap(&mut merged, gap));
     let shown =
-        |gap: &Skipped| (!gap.omitted_files().is_empty(), note(&Note::of_gap(gap, NAMED), false));
+        |gap: &Skipped| (gap.counts_omitted_files(), note(&Note::of_gap(gap, NAMED), false));
     merged.iter().map(shown).collect()
 }
 

@@ -32,7 +32,7 @@ impl<'a> Verifier<'a> {
                 }
             }
             if let Some(Mention { line, text, .. }) = open.first() {
-                candidates.manifests.lock().add_unread(document, format!("line {line}: `{text}`"));
+                candidates.manifests.lock().add_mention(document, *line, text);
                 break;
             }
         }

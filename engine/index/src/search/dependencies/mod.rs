@@ -22,7 +22,8 @@ use aeterna_dependencies::{Entry, Mention};
 pub(crate) use self::compile::Package;
 pub use self::paths::{affects_dependencies, decides_dependencies};
 pub(crate) use self::readers::Readers;
-pub(crate) use self::unread::{UNREAD_MANIFESTS, reason};
+use self::unread::UnreadFile;
+pub(crate) use self::unread::reason;
 use crate::document::RevisionName;
 
 /// An entry of a document, with the revisions that have it.
@@ -51,5 +52,5 @@ pub(crate) struct Manifests {
     /// By document and atom, so that neither a result nor a mention has a file parsed again.
     read: BTreeMap<(u32, usize), Arc<Manifest>>,
     /// The first few documents that could not be read, each with the cause.
-    unread: BTreeSet<(u32, String)>,
+    unread: BTreeSet<UnreadFile>,
 }

@@ -8,18 +8,33 @@ use crate::document::OmitReason;
 use crate::rounds::complete;
 use crate::search::candidates::finder::Finder;
 use crate::search::compile::query::Atom;
-use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::cause::GapCause;
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::item::GapSubject;
 use crate::search::running::shared::Running;
-
-pub(crate) const UNREAD_MANIFESTS: &str = "some files that may list the package could not be read; \
-    check them, then exclude them with `-path:`";
 
 /// Further files of one segment are not counted.
 const MAX_COUNTED: usize = 100;
 
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct UnreadFile {
+    document: u32,
+    remark: String,
+    line: Option<u32>,
+}
+
 impl Manifests {
-    pub(super) fn add_unread(&mut self, document: u32, cause: String) {
-        self.unread.insert((document, cause));
+    pub(super) fn add_unread(&mut self, document: u32, remark: String) {
+        self.insert_unread(UnreadFile { document, remark, line: None });
+    }
+
+    pub(super) fn add_mention(&mut self, document: u32, line: u32, text: &str) {
+        let remark = format!("line {line}: `{text}`");
+        self.insert_unread(UnreadFile { document, remark, line: Some(line) });
+    }
+
+    fn insert_unread(&mut self, file: UnreadFile) {
+        self.unread.insert(file);
         if self.unread.len() > MAX_COUNTED {
             self.unread.pop_last();
         }
@@ -47,16 +62,17 @@ impl Manifests {
 }
 
 pub(crate) fn reason(running: Running) -> Option<Gap> {
-    let mut gap = Gap::new(GapReason::ManifestUnread, UNREAD_MANIFESTS);
+    let mut gap = GapCause::ManifestsUnreadable.gap();
     let mut names = BTreeSet::new();
     for segment in running.segments {
         let unread = segment.manifests.lock().unread.clone();
         gap.may_have_more |= unread.len() >= MAX_COUNTED;
-        for (document, cause) in unread {
+        for UnreadFile { document, remark, line } in unread {
             let repository = running.name(segment.repository_of(document));
             let path = String::from_utf8_lossy(segment.view.path(document));
-            names.insert(format!("{repository}:{path} ({cause})"));
+            let file = GapSubject::file(repository, path);
+            names.insert(GapSubject { line, remark: Some(remark), ..file });
         }
     }
-    (!names.is_empty()).then(|| gap.with_names(names))
+    (!names.is_empty()).then(|| gap.with_subjects(names))
 }

@@ -23,7 +23,7 @@ impl SearchOutcome {
 
 fn alert(caveat: &Gap) -> Option<Alert> {
     let (cause, names) = (caveat.cause?, caveat.list());
-    let first = caveat.names().next()?.split(" (").next()?;
+    let first = caveat.names().next()?;
     let message = match cause {
         GapCause::Archived => format!(
             "archived repositories are not searched: {names}; `aeterna repo restore {first}` restores one"

@@ -1,14 +1,15 @@
 //! Names a few of the files that a gap counts.
 
 use super::gap::NAMED_FILES;
+use super::item::GapSubject;
 use crate::search::candidates::segment::SegmentCandidates;
 
-/// Returns the first files as `repository:path`. `documents` returns those of one segment, which the caller must be
+/// Returns the first files. `documents` returns those of one segment, which the caller must be
 /// allowed to see. Only the paths of the named files are read.
 pub(crate) fn first_files(
     segments: &[SegmentCandidates],
     documents: impl Fn(&SegmentCandidates) -> Vec<u32>,
-) -> Vec<String> {
+) -> Vec<GapSubject> {
     let mut all = Vec::new();
     for (place, segment) in segments.iter().enumerate() {
         let mut documents = documents(segment);
@@ -31,7 +32,7 @@ pub(crate) fn first_files(
     all.sort_unstable();
     let named = all.into_iter().take(NAMED_FILES).map(|(name, folder, place, document)| {
         let path = String::from_utf8_lossy(segments[place].view.path(document));
-        format!("{name}:{folder}{path}")
+        GapSubject::file(name, format!("{folder}{path}"))
     });
     named.collect()
 }

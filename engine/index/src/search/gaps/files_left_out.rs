@@ -15,8 +15,10 @@ use crate::document::{OmitReason, RepositoryId};
 use crate::search::candidates::finder::Finder;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, CompiledFilter};
+use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::examples::first_files;
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::item::GapItem;
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};
 use crate::search::running::pace::Pace;
 use crate::search::submodules::paths::leads_into;
@@ -24,9 +26,6 @@ use crate::segment::has_binary_name;
 
 /// Code of the alert that counts the submodules and the files in Git LFS that a search did not read.
 pub const CONTENT_ELSEWHERE: &str = "content-elsewhere";
-pub(crate) const SELECTED_ELSEWHERE: &str =
-    "the query selects files whose text is not in their repository";
-pub(crate) const UNKNOWN_CHANGE: &str = "the last change of some files that may match is unknown";
 
 /// The documents of one segment.
 #[derive(Default)]
@@ -181,26 +180,33 @@ pub(crate) fn unsearched(segments: &[SegmentCandidates]) -> Vec<(String, bool)> 
 }
 
 pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Gap> {
-    let item = |count: fn(&FilesLeftOut) -> usize, why: &str| {
-        let count: u64 = segments.iter().map(|segment| count(&segment.left_out) as u64).sum();
-        (count > 0).then(|| GapItem::Files { count, cause: why.to_owned() })
+    let sum = |count: fn(&FilesLeftOut) -> usize| -> u64 {
+        segments.iter().map(|segment| count(&segment.left_out) as u64).sum()
     };
     let elsewhere = vec![
-        item(|files| files.submodules.len(), OmitReason::Submodule.explain()),
-        item(|files| files.pointers.len(), OmitReason::LfsPointer.explain()),
+        GapItem::Omitted {
+            count: sum(|files| files.submodules.len()),
+            reason: OmitReason::Submodule,
+        },
+        GapItem::Omitted {
+            count: sum(|files| files.pointers.len()),
+            reason: OmitReason::LfsPointer,
+        },
     ];
-    let too_old = "older than a shallow clone, or than `indexing.history_commits`";
-    let unknown = vec![item(|files| files.unknown_changes.len(), too_old)];
-    let gap = |reason, message: &str, items: Vec<Option<GapItem>>| {
-        Gap::new(reason, message).with_items(items.into_iter().flatten())
+    let unknown = vec![GapItem::Files {
+        count: sum(|files| files.unknown_changes.len()),
+        cause: "older than a shallow clone, or than `indexing.history_commits`".to_owned(),
+    }];
+    let gap = |cause: GapCause, items: Vec<GapItem>| {
+        cause.gap().with_items(items.into_iter().filter(|item| item.count() != Some(0)))
     };
     let selected = first_files(segments, |segment| {
         [segment.left_out.submodules.as_slice(), segment.left_out.pointers.as_slice()].concat()
     });
     let unchanged = first_files(segments, |segment| segment.left_out.unknown_changes.clone());
     let all = [
-        gap(GapReason::TextElsewhere, SELECTED_ELSEWHERE, elsewhere).with_files(selected),
-        gap(GapReason::LastChangeUnknown, UNKNOWN_CHANGE, unknown).with_files(unchanged),
+        gap(GapCause::TextElsewhere, elsewhere).with_files(selected),
+        gap(GapCause::LastChangeUnknown, unknown).with_files(unchanged),
     ];
     all.into_iter().filter(|skipped| !skipped.items.is_empty())
 }

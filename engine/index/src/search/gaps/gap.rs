@@ -2,7 +2,8 @@
 
 use aeterna_named_enum::named_enum;
 
-use super::cause::GapCause;
+use super::cause::{GapCause, Subjects};
+use super::item::{GapItem, GapSubject};
 use crate::search::results::response::SKIPPED_ITEMS;
 
 /// Number of counted files that a gap also names.
@@ -44,9 +45,10 @@ named_enum! {
         ManifestUnread = "manifestUnread",
     }
 
-    /// Returns the name by which nodes exchange the reason itself.
-    pub(crate) fn name(self) -> &'static str;
-    pub(crate) fn from_name(name: &str) -> Option<Self>;
+    /// Returns the name of the reason itself.
+    pub fn name(self) -> &'static str;
+    /// Returns `None` for a name that is no reason in this release.
+    pub fn from_name(name: &str) -> Option<Self>;
 }
 
 impl GapReason {
@@ -68,32 +70,6 @@ impl GapReason {
     }
 }
 
-/// One of the things that a [`Gap`] lists. It is displayed as the API lists it.
-#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum GapItem {
-    /// A shard, by its number.
-    #[display("shard {_0}")]
-    Shard(u32),
-    /// Files whose text, definitions or last change the index lacks.
-    #[display("{count}: {cause}")]
-    Files {
-        /// Number of files.
-        count: u64,
-        /// Explanation for people.
-        cause: String,
-    },
-    /// Files that a structural search could not parse.
-    #[display("{count} {cause}")]
-    Unparsed {
-        /// Number of files.
-        count: u64,
-        /// Explanation for people.
-        cause: String,
-    },
-    /// A repository, revision or changed file, named for people.
-    Name(String),
-}
-
 /// Something that is missing from an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
@@ -107,10 +83,10 @@ pub struct Gap {
     pub unlisted: u64,
     /// Whether `unlisted` is a lower bound.
     pub may_have_more: bool,
-    /// The state of the repositories that `items` names; `None` for other gaps.
+    /// `None` if `reason` says all that code needs to know.
     pub cause: Option<GapCause>,
-    /// A few of the files that `items` counts, as `repository:path`.
-    pub files: Vec<String>,
+    /// A few of the files that `items` counts.
+    pub files: Vec<GapSubject>,
 }
 
 impl Gap {
@@ -134,7 +110,7 @@ impl Gap {
         self
     }
 
-    /// Adds names to the items, or counts them once ten are listed.
+    /// Adds names to the items, or counts them once ten are listed. They are repositories if the cause lists such.
     #[must_use]
     pub fn with_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         names.into_iter().for_each(|name| self.add_name(name));
@@ -143,7 +119,30 @@ impl Gap {
 
     /// Like [`Self::with_names`], for one name.
     pub fn add_name(&mut self, name: impl Into<String>) {
-        let item = GapItem::Name(name.into());
+        if self.cause.is_some_and(GapCause::names_repositories) {
+            self.add_new(GapItem::Subject(GapSubject::repository(name)));
+        } else {
+            self.add_new(GapItem::Name(name.into()));
+        }
+    }
+
+    /// Adds subjects to the items, or counts them once ten are listed.
+    #[must_use]
+    pub fn with_subjects(mut self, subjects: impl IntoIterator<Item = GapSubject>) -> Self {
+        subjects.into_iter().for_each(|subject| self.add_new(GapItem::Subject(subject)));
+        self
+    }
+
+    /// Adds the gap to a list, or lists its few items in the entry that is like it. Unlike [`Self::merge_into`], it keeps
+    /// their order.
+    pub fn append_to(self, all: &mut Vec<Self>) {
+        match all.iter_mut().find(|known| known.is_like(&self)) {
+            Some(known) => self.items.into_iter().for_each(|item| known.add_new(item)),
+            None => all.push(self),
+        }
+    }
+
+    fn add_new(&mut self, item: GapItem) {
         if !self.items.contains(&item) {
             self.add(item);
         }
@@ -156,37 +155,29 @@ impl Gap {
     }
 
     #[must_use]
-    pub(crate) fn with_files(mut self, files: Vec<String>) -> Self {
+    pub(crate) fn with_files(mut self, files: Vec<GapSubject>) -> Self {
         self.add_files(files);
         self
     }
 
     /// The named files must not depend on which node answers first.
-    fn add_files(&mut self, files: Vec<String>) {
+    fn add_files(&mut self, files: Vec<GapSubject>) {
         self.files.extend(files);
-        self.files.sort_unstable_by(|one, other| one.split(':').cmp(other.split(':')));
+        self.files.sort_unstable();
         self.files.dedup();
         self.files.truncate(NAMED_FILES);
     }
 
     /// Adds an item, or its number of files to the item with the same cause.
     fn add(&mut self, item: GapItem) {
-        for known in &mut self.items {
-            if let (GapItem::Files { count: sum, cause: known }, GapItem::Files { count, cause })
-            | (
-                GapItem::Unparsed { count: sum, cause: known },
-                GapItem::Unparsed { count, cause },
-            ) = (known, &item)
-                && *known == *cause
-            {
-                *sum = sum.saturating_add(*count);
-                return;
-            }
+        if self.items.iter_mut().any(|known| known.absorb(&item, u64::saturating_add)) {
+            return;
         }
         // The repositories of missing shards are looked up later, so all shards are listed.
-        match self.items.len() < SKIPPED_ITEMS || matches!(item, GapItem::Shard(_)) {
-            true => self.items.push(item),
-            false => self.unlisted = self.unlisted.saturating_add(1),
+        if self.items.len() < SKIPPED_ITEMS || matches!(item, GapItem::Shard(_)) {
+            self.items.push(item);
+        } else {
+            self.unlisted = self.unlisted.saturating_add(1);
         }
     }
 
@@ -200,30 +191,39 @@ impl Gap {
         self.unlisted.saturating_add(self.items.len() as u64)
     }
 
-    /// Adds the gap to a list, or its items to the entry with the same reason and message.
+    /// Returns whether two gaps differ only in their items. A message may have details, such as the name of a node.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.reason == other.reason && self.cause == other.cause && self.message == other.message
+    }
+
+    /// Adds the gap to a list, or merges it into the entry that is like it.
     pub fn merge_into(self, all: &mut Vec<Self>) {
-        match all
-            .iter_mut()
-            .find(|known| known.reason == self.reason && known.message == self.message)
-        {
+        match all.iter_mut().find(|known| known.is_like(&self)) {
             Some(known) => known.merge(self),
             None => all.push(self),
         }
+    }
+
+    /// Like [`Self::merge`], for a search that may have counted the same files.
+    pub fn merge_overlapping(&mut self, mut other: Self) {
+        other.items.retain(|item| !self.items.iter_mut().any(|known| known.absorb(item, u64::max)));
+        self.merge(other);
     }
 
     /// Adds the items of another search. Lists without a common item are taken to be of different repositories.
     pub fn merge(&mut self, other: Self) {
         let (larger, is_cut) = (self.total().max(other.total()), self.is_cut() || other.is_cut());
         let (is_same, unlisted) = (*self == other, self.unlisted);
-        let (common, new): (Vec<_>, Vec<_>) = other.items.into_iter().partition(|item| {
-            matches!(item, GapItem::Name(_) | GapItem::Shard(_)) && self.items.contains(item)
-        });
+        let (common, new): (Vec<_>, Vec<_>) = other
+            .items
+            .into_iter()
+            .partition(|item| item.count().is_none() && self.items.contains(item));
         self.add_files(other.files);
         self.unlisted = 0;
         let mut all = std::mem::take(&mut self.items);
         all.extend(new);
         // The listed repositories must not depend on which node answers first.
-        if self.cause.is_some() {
+        if self.cause.is_some_and(|cause| cause.subjects() != Subjects::Files) {
             all.sort_by_cached_key(GapItem::to_string);
         }
         all.into_iter().for_each(|item| self.add(item));
@@ -268,10 +268,19 @@ impl Gap {
         })
     }
 
-    /// Returns the names among the items.
+    /// Returns the repositories, pull requests and files among the items.
+    pub fn subjects(&self) -> impl Iterator<Item = &GapSubject> {
+        self.items.iter().filter_map(|item| match item {
+            GapItem::Subject(subject) => Some(subject),
+            _ => None,
+        })
+    }
+
+    /// Returns the names among the items, and the repository of each subject.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.items.iter().filter_map(|item| match item {
             GapItem::Name(name) => Some(name.as_str()),
+            GapItem::Subject(subject) => Some(subject.repository.as_str()),
             _ => None,
         })
     }

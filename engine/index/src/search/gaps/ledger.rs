@@ -12,6 +12,7 @@ use aeterna_query::dates::day;
 
 use super::cause::GapCause;
 use super::gap::Gap;
+use super::item::GapSubject;
 use super::pull_requests;
 use super::unindexed::may_match;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
@@ -49,10 +50,16 @@ enum Remark<'a> {
 
 type Described<'a> = (&'a RepositoryInfo, &'a ForgeTexts);
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Listed<'a> {
+    repository: Cow<'a, str>,
+    pull_request: Option<u64>,
+}
+
 struct Ledger<'a> {
     running: Running<'a>,
     /// The parts of a repository have one name, and so one entry.
-    entries: BTreeMap<GapCause, BTreeMap<Cow<'a, str>, Remark<'a>>>,
+    entries: BTreeMap<GapCause, BTreeMap<Listed<'a>, Remark<'a>>>,
 }
 
 /// Adds the gaps of the selected repositories to `skipped`, and returns the caveats.
@@ -89,16 +96,20 @@ pub(crate) fn account<'a>(
     caveats
 }
 
-fn gap_of(cause: GapCause, names: &BTreeMap<Cow<str>, Remark>) -> Gap {
-    let listed = names.iter().take(SKIPPED_ITEMS).map(|(name, remark)| match remark {
-        Remark::None => name.to_string(),
-        Remark::Text(text) => format!("{name} ({text})"),
-        Remark::SearchedBackTo(time) => format!("{name} (searched back to {})", day(*time)),
+fn gap_of(cause: GapCause, names: &BTreeMap<Listed, Remark>) -> Gap {
+    let listed = names.iter().take(SKIPPED_ITEMS).map(|(one, remark)| GapSubject {
+        pull_request: one.pull_request,
+        remark: match remark {
+            Remark::None => None,
+            Remark::Text(text) => Some((*text).to_owned()),
+            Remark::SearchedBackTo(time) => Some(format!("searched back to {}", day(*time))),
+        },
+        ..GapSubject::repository(&*one.repository)
     });
     Gap {
         unlisted: names.len().saturating_sub(SKIPPED_ITEMS) as u64,
         may_have_more: names.len() >= MAX_COUNTED,
-        ..cause.gap().with_names(listed)
+        ..cause.gap().with_subjects(listed)
     }
 }
 
@@ -118,8 +129,12 @@ impl<'a> Ledger<'a> {
     }
 
     fn write(&mut self, cause: GapCause, name: Cow<'a, str>, remark: Remark<'a>) {
+        self.list(cause, Listed { repository: name, pull_request: None }, remark);
+    }
+
+    fn list(&mut self, cause: GapCause, one: Listed<'a>, remark: Remark<'a>) {
         if self.has_room(cause) {
-            self.entries.entry(cause).or_default().entry(name).or_insert(remark);
+            self.entries.entry(cause).or_default().entry(one).or_insert(remark);
         }
     }
 
@@ -215,10 +230,10 @@ impl<'a> Ledger<'a> {
             self.write(cause, Cow::Borrowed(name), Remark::None);
         }
         for one in pull_requests::unindexed(query, state) {
-            let name = Cow::Owned(format!("{name}#{}", one.number));
+            let listed = Listed { repository: Cow::Borrowed(name), pull_request: Some(one.number) };
             match &one.left_out {
-                Some(why) => self.write(GapCause::PullRequestLeftOut, name, Remark::Text(why)),
-                None => self.write(GapCause::PullRequestPending, name, Remark::None),
+                Some(why) => self.list(GapCause::PullRequestLeftOut, listed, Remark::Text(why)),
+                None => self.list(GapCause::PullRequestPending, listed, Remark::None),
             }
         }
     }

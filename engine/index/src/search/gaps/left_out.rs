@@ -12,7 +12,8 @@ use crate::document::OmitReason;
 use crate::search::candidates::filters::unknown_revisions;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::dependencies;
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::item::GapItem;
 use crate::search::history;
 use crate::search::results::response::{Alert, SearchFailure};
 use crate::search::running::budget::Stop;
@@ -64,11 +65,10 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         }
     }
     let withheld = segments.iter().map(|segment| u64::from(segment.withheld)).sum();
-    let message = "the text of some files is not in the index; `repo not-indexed` lists them";
-    skipped.extend(of_files(running, message, withheld, |segment| segment.omitted.as_slice()));
-    let message = "the definitions of some files that may match are not in the index; \
-                   `repo not-indexed` lists them";
-    skipped.extend(of_files(running, message, 0, |segment| {
+    skipped.extend(of_files(running, GapCause::FilesOmitted, withheld, |segment| {
+        segment.omitted.as_slice()
+    }));
+    skipped.extend(of_files(running, GapCause::DefinitionsOmitted, 0, |segment| {
         segment.read().map_or(&[][..], |read| read.undefined.as_slice())
     }));
     if query.asks_for_definitions() {
@@ -116,7 +116,7 @@ pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
 /// Counts files by reason, and names the first ones. `withheld` further ones count as missing.
 fn of_files(
     running: Running,
-    message: &str,
+    cause: GapCause,
     withheld: u64,
     documents: impl for<'a, 'b> Fn(&'a SegmentCandidates<'b>) -> &'a [(OmitReason, u32)],
 ) -> Option<Gap> {
@@ -127,9 +127,7 @@ fn of_files(
     if counts.is_empty() {
         return None;
     }
-    let items = counts
-        .into_iter()
-        .map(|(reason, count)| GapItem::Files { count, cause: reason.explain().to_owned() });
+    let items = counts.into_iter().map(|(reason, count)| GapItem::Omitted { count, reason });
     let files = match running.query.about {
         About::Code | About::Any => first_files(running.segments, |segment| {
             documents(segment).iter().map(|(_, document)| *document).collect()
@@ -137,7 +135,7 @@ fn of_files(
         // Their paths are internal.
         About::Tickets(_) => Vec::new(),
     };
-    Some(Gap::new(GapReason::FileNotIndexed, message).with_items(items).with_files(files))
+    Some(cause.gap().with_items(items).with_files(files))
 }
 
 /// Names the repositories with candidates whose definitions have not been extracted yet.
@@ -156,6 +154,5 @@ fn unread_symbols(segments: &[SegmentCandidates]) -> Option<Gap> {
             }
         }
     }
-    let message = "symbols of some files are still being read; ask again in a moment";
-    is_unread.then(|| Gap::new(GapReason::IndexStale, message).with_names(names))
+    is_unread.then(|| GapCause::SymbolsUnread.gap().with_names(names))
 }

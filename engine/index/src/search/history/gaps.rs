@@ -8,7 +8,9 @@ use crate::bits::Bits;
 use crate::commit::file_path;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
-use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::cause::GapCause;
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::item::GapSubject;
 use crate::search::results::response::SKIPPED_ITEMS;
 use crate::search::running::shared::Running;
 use crate::segment::View;
@@ -28,20 +30,21 @@ pub enum OmittedKind {
 }
 
 impl OmittedKind {
-    fn message(self) -> &'static str {
+    /// All kinds.
+    pub const ALL: [Self; 3] = [Self::Other, Self::Vendored, Self::Generated];
+
+    /// Returns the cause of the kind's gap.
+    pub fn cause(self) -> GapCause {
         match self {
-            Self::Other => {
-                "some changes that may match are not indexed, as they are too large or cannot be read; \
-                 `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them"
-            }
-            Self::Vendored => "large changes of vendored files are not indexed",
-            Self::Generated => "large changes of generated files are not indexed",
+            Self::Other => GapCause::ChangesOmitted,
+            Self::Vendored => GapCause::VendoredChangesOmitted,
+            Self::Generated => GapCause::GeneratedChangesOmitted,
         }
     }
 
     /// Finds the gap of this kind.
     pub fn gap_in(self, gaps: &[Gap]) -> Option<&Gap> {
-        gaps.iter().find(|gap| gap.message == self.message())
+        gaps.iter().find(|gap| gap.cause == Some(self.cause()))
     }
 
     /// Divides changes by their kind.
@@ -64,15 +67,14 @@ impl OmittedKind {
                 names.extend(first.filter_map(|document| change(segment, document)));
             }
         }
-        let mut gap = Gap::new(GapReason::FileNotIndexed, self.message()).with_names(names);
+        let mut gap = self.cause().gap().with_subjects(names);
         gap.unlisted = count - gap.items.len() as u64;
         (count > 0).then_some(gap)
     }
 }
 
 pub(crate) fn reasons(running: Running) -> Vec<Gap> {
-    let kinds = [OmittedKind::Other, OmittedKind::Vendored, OmittedKind::Generated];
-    kinds.into_iter().filter_map(|kind| kind.gap(running.segments)).collect()
+    OmittedKind::ALL.into_iter().filter_map(|kind| kind.gap(running.segments)).collect()
 }
 
 /// Returns whether the results depend on the changed files of commits.
@@ -105,13 +107,15 @@ pub(crate) fn earliest(query: &Compiled, expr: &Expr) -> i64 {
 }
 
 /// Names a changed file by its repository, its commit or pull request, and its path.
-fn change(segment: &SegmentCandidates, document: u32) -> Option<String> {
+fn change(segment: &SegmentCandidates, document: u32) -> Option<GapSubject> {
     let view = &segment.view;
     let commit = segment.commit_of(document).ok()?.id(view).ok()?;
     let info = segment.snapshot.infos.get(&segment.repository_of(document))?;
     let path = String::from_utf8_lossy(file_path(view.path(document))?);
-    Some(match segment.pull_requests_with(document).first() {
-        Some(pull_request) => format!("{}#{}:{path}", info.name, pull_request.number),
-        None => format!("{}@{:.12}:{path}", info.name, commit.to_string()),
-    })
+    let mut change = GapSubject::file(&info.name, path);
+    match segment.pull_requests_with(document).first() {
+        Some(pull_request) => change.pull_request = Some(pull_request.number),
+        None => change.commit = Some(format!("{:.12}", commit.to_string())),
+    }
+    Some(change)
 }

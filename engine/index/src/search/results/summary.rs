@@ -183,9 +183,9 @@ impl Together {
 
     pub(crate) fn skip(&mut self, skipped: Gap) {
         if skipped.reason.broad() == GapReason::RevisionNotIndexed {
-            let Gap { reason, message, items, .. } = skipped;
+            let Gap { reason, cause, message, items, .. } = skipped;
             for item in items {
-                let one = Gap::new(reason, &message).with_items([item]);
+                let one = Gap { cause, ..Gap::new(reason, &message) }.with_items([item]);
                 match self.unknown.iter_mut().find(|(known, _)| *known == one) {
                     Some((_, times)) => *times += 1,
                     None => self.unknown.push((one, 1)),

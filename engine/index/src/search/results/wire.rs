@@ -1,19 +1,19 @@
 //! The JSON in which nodes exchange summaries and gaps, as 0.6.0 sends and reads it.
 //!
 //! A gap has a [broad](GapReason::broad) reason, a message and items as text. Lists beside the gaps carry the rest.
+//! 0.6.0 ignores the causes and fields that it does not know. It sends no subjects, and no cause for some gaps, so this
+//! module, and no other, recovers them from the texts.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::response::{Alert, Counts, Explain, FacetValue, Facets};
 use super::summary::SourceSummary;
-use crate::document::{Part, RepositoryId};
-use crate::search::dependencies::UNREAD_MANIFESTS;
-use crate::search::gaps::cause::GapCause;
-use crate::search::gaps::files_left_out::{SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::document::{OmitReason, Part, RepositoryId};
+use crate::search::gaps::cause::{GapCause, Subjects};
+use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::item::{GapItem, GapSubject};
 use crate::search::gaps::parts::{CoveredPart, PartSelection};
-use crate::search::snapshots::past::NO_COMMIT_THAT_OLD;
 use crate::search::submodules::SubmoduleReport;
 
 #[derive(Serialize, Deserialize)]
@@ -83,15 +83,14 @@ impl Serialize for SourceSummary {
 impl<'de> Deserialize<'de> for SourceSummary {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let sent = SentSummary::deserialize(deserializer)?;
-        let decode = |gaps: Vec<SentGap>| {
-            let gaps: Option<Vec<Gap>> = gaps.into_iter().map(SentGap::decode).collect();
+        let mut details = sent.gap_details.into_iter();
+        let mut decode = |gaps: Vec<SentGap>| {
+            let gaps = gaps.into_iter().map(|gap| gap.decode(details.next().unwrap_or_default()));
+            let gaps: Option<Vec<Gap>> = gaps.collect();
             gaps.ok_or_else(|| D::Error::custom("a gap has an unknown reason"))
         };
         let mut skipped = decode(sent.skipped)?;
-        let mut caveats = decode(sent.caveats)?;
-        for (gap, details) in skipped.iter_mut().chain(&mut caveats).zip(sent.gap_details) {
-            details.add_to(gap);
-        }
+        let caveats = decode(sent.caveats)?;
         for place in sent.unindexed {
             if let Some(gap) = skipped.get_mut(place) {
                 gap.reason = GapReason::RepositoryNotIndexed;
@@ -148,84 +147,116 @@ impl From<&Gap> for SentGap {
 
 impl SentGap {
     /// Returns `None` if the reason is unknown.
-    fn decode(self) -> Option<Gap> {
+    fn decode(self, details: GapDetails) -> Option<Gap> {
         let reason = GapReason::from_name(&self.reason)?;
-        let decode = |text: String| {
-            let item = decode_item(reason, &text).filter(|item| item.to_string() == text);
-            item.unwrap_or(GapItem::Name(text))
+        let cause = match &details.cause {
+            Some(name) => GapCause::from_name(name),
+            None => GapCause::ALL.iter().copied().find(|cause| cause.message() == self.message),
         };
-        let items = self.items.into_iter().map(decode).collect();
-        Some(Gap { items, ..Gap::new(reason, self.message) })
+        let sent_subject =
+            |text: &str| details.subjects.iter().find(|one| one.to_string() == text).cloned();
+        let decode_item = |text: String| {
+            if let Some(subject) = sent_subject(&text) {
+                return GapItem::Subject(subject);
+            }
+            let item = parse_number(reason, &text)
+                .or_else(|| Some(GapItem::Subject(parse_subject(cause?, &text))));
+            item.filter(|item| item.to_string() == text).unwrap_or(GapItem::Name(text))
+        };
+        let decode_file = |text: &String| sent_subject(text).unwrap_or_else(|| parse_label(text));
+        Some(Gap {
+            reason,
+            items: self.items.into_iter().map(decode_item).collect(),
+            files: details.files.iter().map(decode_file).collect(),
+            message: self.message,
+            unlisted: details.unlisted,
+            may_have_more: details.may_have_more,
+            cause,
+        })
     }
 }
 
-/// Returns `None` for a name.
-fn decode_item(reason: GapReason, text: &str) -> Option<GapItem> {
+/// Reads a shard, or a number of files.
+fn parse_number(reason: GapReason, text: &str) -> Option<GapItem> {
     let (first, rest) = text.split_once(' ')?;
     match reason.broad() {
         GapReason::RevisionNotIndexed => None,
-        GapReason::FileNotIndexed => Some(match first.strip_suffix(':') {
-            Some(count) => GapItem::Files { count: count.parse().ok()?, cause: rest.to_owned() },
-            None => GapItem::Unparsed { count: first.parse().ok()?, cause: rest.to_owned() },
-        }),
+        GapReason::FileNotIndexed => {
+            let Some(count) = first.strip_suffix(':') else {
+                return Some(GapItem::Unparsed {
+                    count: first.parse().ok()?,
+                    cause: rest.to_owned(),
+                });
+            };
+            let count = count.parse().ok()?;
+            Some(match OmitReason::ALL.into_iter().find(|reason| reason.explain() == rest) {
+                Some(reason) => GapItem::Omitted { count, reason },
+                None => GapItem::Files { count, cause: rest.to_owned() },
+            })
+        }
         _ if first == "shard" => rest.parse().ok().map(GapItem::Shard),
         _ => None,
     }
 }
 
-impl Gap {
-    /// Decodes a gap from its form in the API, where only the message tells the cause and the finer reason. Returns
-    /// `None` if `code` names no [`GapReason`].
-    pub fn decode(code: &str, message: &str, items: &[String]) -> Option<Self> {
-        let sent =
-            SentGap { reason: code.to_owned(), message: message.to_owned(), items: items.to_vec() };
-        let mut gap = sent.decode()?;
-        gap.cause = GapCause::from_message(message);
-        let finer = match message {
-            NO_COMMIT_THAT_OLD => Some(GapReason::NoCommitThatOld),
-            UNKNOWN_CHANGE => Some(GapReason::LastChangeUnknown),
-            SELECTED_ELSEWHERE => Some(GapReason::TextElsewhere),
-            UNREAD_MANIFESTS => Some(GapReason::ManifestUnread),
-            _ => gap.cause.map(|cause| cause.gap().reason),
-        };
-        if let Some(finer) = finer
-            && finer.broad() == gap.reason
-        {
-            gap.reason = finer;
+fn parse_subject(cause: GapCause, text: &str) -> GapSubject {
+    // Other paths have no remark, and may end in brackets.
+    let has_remarks = cause.subjects() != Subjects::Files || cause == GapCause::ManifestsUnreadable;
+    match text.strip_suffix(')').and_then(|text| text.split_once(" (")) {
+        Some((label, remark)) if has_remarks => {
+            let line =
+                remark.strip_prefix("line ").and_then(|rest| rest.split(':').next()?.parse().ok());
+            GapSubject { line, remark: Some(remark.to_owned()), ..parse_label(label) }
         }
-        Some(gap)
+        _ => parse_label(text),
     }
 }
 
+/// Reverses [`GapSubject::label`].
+fn parse_label(mut label: &str) -> GapSubject {
+    let mut subject = GapSubject::default();
+    if let Some((origin, path)) = label.split_once(':') {
+        subject.path = Some(path.to_owned());
+        label = origin;
+    }
+    if let Some((repository, commit)) = label.rsplit_once('@') {
+        subject.commit = Some(commit.to_owned());
+        label = repository;
+    }
+    if let Some((repository, number)) = label.rsplit_once('#')
+        && let Ok(number) = number.parse()
+    {
+        subject.pull_request = Some(number);
+        label = repository;
+    }
+    label.clone_into(&mut subject.repository);
+    subject
+}
+
 /// The fields of a [`Gap`] that a [`SentGap`] lacks.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct GapDetails {
     /// A later release may send a name that is no [`GapCause`] here.
-    cause: serde_json::Value,
+    cause: Option<String>,
     unlisted: u64,
     may_have_more: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     files: Vec<String>,
+    /// The subjects among the items and files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    subjects: Vec<GapSubject>,
 }
 
 impl From<&Gap> for GapDetails {
     fn from(gap: &Gap) -> Self {
         Self {
-            cause: serde_json::to_value(gap.cause).unwrap_or_default(),
+            cause: gap.cause.map(GapCause::name),
             unlisted: gap.unlisted,
             may_have_more: gap.may_have_more,
-            files: gap.files.clone(),
+            files: gap.files.iter().map(GapSubject::to_string).collect(),
+            subjects: gap.subjects().chain(&gap.files).cloned().collect(),
         }
-    }
-}
-
-impl GapDetails {
-    fn add_to(self, gap: &mut Gap) {
-        gap.cause = serde_json::from_value(self.cause).ok();
-        gap.unlisted = self.unlisted;
-        gap.may_have_more = self.may_have_more;
-        gap.files = self.files;
     }
 }
 

@@ -12,8 +12,9 @@ use super::selection::{Selected, selected};
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compile::file_filter::QueryFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
-use crate::search::gaps::cause::GapCause;
+use crate::search::gaps::cause::{GapCause, HISTORY_ARCHIVED};
 use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::item::GapSubject;
 use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
 use crate::shard::past::{
@@ -70,7 +71,7 @@ pub(crate) fn add_commits(
                 let message = "`author:` and dates of changes apply only to indexed revisions; leave \
                     them out, or search the history with `type:diff`";
                 for name in &names {
-                    gaps.add(GapReason::MatchLimit, message, name);
+                    gaps.add_revision(GapReason::MatchLimit, message, name);
                 }
                 return lookup.gaps.0;
             }
@@ -78,7 +79,7 @@ pub(crate) fn add_commits(
                 let message =
                     "the first page lacked this commit of these repositories; search again";
                 for one in &wanted {
-                    gaps.add(GapReason::IndexStale, message, &one.repository.name);
+                    gaps.add_repository(GapReason::IndexStale, message, &one.repository.name);
                 }
                 continue;
             }
@@ -138,7 +139,11 @@ impl<'a> Lookup<'a> {
             let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
             if is_off {
                 refused.push(*id);
-                self.gaps.add(GapReason::RepositoryNotIndexed, TURNED_OFF, &state.info.name);
+                self.gaps.add_repository(
+                    GapReason::RepositoryNotIndexed,
+                    TURNED_OFF,
+                    &state.info.name,
+                );
                 continue;
             }
             match self.resolve(Selected { place, snapshot, state }, names) {
@@ -175,7 +180,7 @@ impl<'a> Lookup<'a> {
         }
         if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
             for name in names.iter().filter(|name| is_past(name)) {
-                self.gaps.add(GapReason::RevisionNotIndexed, TURNED_OFF, name);
+                self.gaps.add_revision(GapReason::RevisionNotIndexed, TURNED_OFF, name);
             }
             return Vec::new();
         }
@@ -185,7 +190,7 @@ impl<'a> Lookup<'a> {
                  repositories of a node; select the rest with `repo:`"
             );
             for one in selected.drain(MAX_SEARCH_REPOSITORIES..) {
-                self.gaps.add(GapReason::MatchLimit, &message, &one.state.info.name);
+                self.gaps.add_repository(GapReason::MatchLimit, &message, &one.state.info.name);
             }
         }
         selected
@@ -265,17 +270,19 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
 pub(crate) struct Gaps(pub(crate) Vec<Gap>);
 
 impl Gaps {
-    pub(crate) fn add(&mut self, reason: GapReason, message: &str, item: &str) {
-        match self.0.iter_mut().find(|known| known.message == message) {
-            Some(known) => known.add_name(item),
-            None => {
-                let cause = GapCause::from_message(message);
-                self.0.push(Gap { cause, ..Gap::new(reason, message).with_names([item]) });
-            }
-        }
+    fn add_revision(&mut self, reason: GapReason, message: &str, name: &str) {
+        Gap::new(reason, message).with_names([name]).append_to(&mut self.0);
+    }
+
+    fn add_repository(&mut self, reason: GapReason, message: &str, name: &str) {
+        Gap::new(reason, message)
+            .with_subjects([GapSubject::repository(name)])
+            .append_to(&mut self.0);
     }
 
     pub(crate) fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
+        let is_archived =
+            matches!(&why, Refusal::Unreadable(why) if why.ends_with(HISTORY_ARCHIVED));
         let (reason, message) = match why {
             Refusal::Late if query.history.is_some() => {
                 (GapReason::ShardTimeout, LONG_HISTORY.to_owned())
@@ -294,6 +301,8 @@ impl Gaps {
                 format!("this revision cannot be searched in these repositories: {why}"),
             ),
         };
-        self.add(reason, &message, &repository.name);
+        let cause = is_archived.then_some(GapCause::HistoryArchived);
+        let gap = Gap { cause, ..Gap::new(reason, message) };
+        gap.with_subjects([GapSubject::repository(&repository.name)]).append_to(&mut self.0);
     }
 }

@@ -9,7 +9,9 @@ use super::{FoundSubmodule, Mount};
 use crate::bits::Bits;
 use crate::document::{RepositoryId, RevisionName};
 use crate::search::compile::query::{Compiled, CompiledFilter};
-use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::cause::GapCause;
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::item::GapSubject;
 use crate::search::results::response::SearchRequest;
 use crate::search::snapshots::past::Lookup;
 use crate::search::snapshots::pin::{Pinned, ShardPlaces};
@@ -17,12 +19,6 @@ use crate::shard::Snapshot;
 use crate::shard::manifest::RepositoryState;
 use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
-
-const NOT_IN_INDEX: &str = "the repositories of these submodules are not in the index now; `aeterna repo list` \
-    shows their state";
-/// Message of the gap for submodules whose pinned commits the server lacks.
-pub const PIN_NOT_FETCHED: &str = "the pinned commits of these submodules are not on this server; `aeterna repo add \
-    --submodules` with the parent's name fetches them";
 
 /// A mount, or one part of it, in a shard of this search.
 pub(crate) struct Mounted {
@@ -55,7 +51,7 @@ pub(crate) fn open(
             let state = pinned.snapshots[place].manifest.repositories.get(id);
             let Some(state) = state.filter(|one| !one.damaged && request.visible.contains(id))
             else {
-                lookup.gaps.add(GapReason::RepositoryNotIndexed, NOT_IN_INDEX, &mount.name());
+                gap_of(GapCause::SubmoduleNotInIndex, mount).append_to(&mut lookup.gaps.0);
                 continue;
             };
             for commit in mount.pins.keys().filter(|one| revision_at(state, one).is_none()) {
@@ -77,12 +73,17 @@ pub(crate) fn open(
             revisions.extend(name.map(|name| (name.clone(), pinning.clone())));
         }
         if revisions.len() < mount.pins.len() && !refused.contains(&id) {
-            lookup.gaps.add(GapReason::RepositoryNotIndexed, PIN_NOT_FETCHED, &mount.name());
+            gap_of(GapCause::SubmodulePinMissing, mount).append_to(&mut lookup.gaps.0);
         }
         let key = format!("\0{}", mount.name()).into_bytes();
         all.push(Mounted { mount: mount.clone(), id, place, snapshot, revisions, key });
     }
     (all, lookup.gaps.0)
+}
+
+fn gap_of(cause: GapCause, mount: &Mount) -> Gap {
+    let submodule = GapSubject::file(&mount.parent.info.name, mount.folder.trim_end_matches('/'));
+    cause.gap().with_subjects([submodule])
 }
 
 fn revision_at<'a>(state: &'a RepositoryState, commit: &str) -> Option<&'a RevisionName> {

@@ -19,8 +19,10 @@ use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
 use crate::search::dependencies::Package;
+use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::examples::first_files;
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::item::GapItem;
 use crate::search::results::finding::Finding;
 use crate::search::results::response::{FacetValue, SearchFailure};
 use crate::search::running::shared::Running;
@@ -480,12 +482,10 @@ pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Gap> {
         count: *count,
         cause: why.explain().to_owned(),
     };
-    let message =
-        "some files that may match could not be parsed; `lang:` or `-path:` leaves them out";
     let files = first_files(segments, |segment| {
         segment.unparsed.lock().iter().map(|(_, document)| *document).collect()
     });
-    let gap = Gap::new(GapReason::FileNotIndexed, message).with_files(files);
+    let gap = GapCause::FilesUnparsed.gap().with_files(files);
     (!counts.is_empty()).then(|| gap.with_items(counts.iter().map(item)))
 }
 
