@@ -122,4 +122,8 @@ fn a_configured_connection_adds_repositories_while_any_node_has_its_entry() {
         cluster.cli(1, &["connect", "show", &forge.url()]).stdout.contains("app5: left alone")
     });
     assert!(listed(&cluster).contains("4 of 5"));
+    cluster.wait_until("a gate names it", || {
+        let gate = cluster.cli(1, &["search", "--require-complete", "\"forbidden\""]);
+        gate.code == 2 && gate.stderr.contains("app5")
+    });
 }

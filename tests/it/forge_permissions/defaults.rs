@@ -82,6 +82,29 @@ fn private_repositories_wait_if_the_credential_may_not_list_their_readers() {
 }
 
 #[test]
+fn a_refused_list_of_readers_is_a_gap_only_for_its_former_readers() {
+    let fixture = with_both(&[]);
+    fixture.connect(&["--permissions", "forge"]);
+    soon("Ann finds both", || fixture.found(&fixture.ann) == ["acme/app", "acme/site"]);
+    let gate = |token: &str, query: &str| {
+        fixture.guarded.cli(token, &["search", "--require-complete", query])
+    };
+
+    fixture.forge.host.refuse("/api/v1/repos/acme/app/collaborators", 403);
+    // The second refusal must keep the former readers too.
+    fixture.sync();
+    fixture.sync();
+    soon("Ann's gate fails, and names nothing", || {
+        let ran = gate(&fixture.ann, "\"forbidden\"");
+        ran.code == 2
+            && ran.stderr.contains("confirms your access")
+            && !ran.stderr.contains("acme/")
+    });
+    assert_eq!(gate(&fixture.ann, "repo:acme/site \"forbidden\"").code, 1);
+    assert_eq!(gate(&fixture.bob, "\"forbidden\"").code, 1);
+}
+
+#[test]
 fn a_list_restricts_only_the_private_repositories_that_it_adds() {
     let fixture = Fixture::start(&[]);
     let guarded = &fixture.guarded;
@@ -166,7 +189,14 @@ fn an_entry_of_the_configuration_adds_repositories_only_while_it_is_there() {
     });
     assert!(succeeded(&server.cli(&["connect", "list"])).contains("entry is gone"));
     assert_eq!(server.paths("plan"), ["acme/app:plan.txt"]);
+    let gate = |query: &str| server.cli(&["search", "--require-complete", query]);
+    soon("the gate names it", || {
+        let ran = gate("org:acme \"forbidden\"");
+        ran.code == 2 && ran.stderr.contains("acme/later")
+    });
+    assert_eq!(gate("repo:acme/app \"forbidden\"").code, 1);
 
     succeeded(&server.cli(&["connect", &url]));
     soon("connecting again resumes it", || server.paths("plan").len() == 2);
+    soon("the gate passes", || gate("org:acme \"forbidden\"").code == 1);
 }

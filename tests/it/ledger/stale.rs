@@ -87,6 +87,24 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
 }
 
 #[test]
+fn a_refused_fetch_needs_no_grace_period() {
+    let forge = Forge::start();
+    forge.host.change_account("");
+    let server =
+        Server::start_with(&ServerOptions::set(&[PLAIN, "search.stale_after_seconds=3600"]));
+    let url = forge.host.url("app/.git");
+    succeeded(&server.cli(&["repo", "add", &url, "--name", "acme/app", "--wait"]));
+    let gate = || server.cli(&["search", "--require-complete", "\"forbidden\""]).code;
+
+    forge.host.change_account("ann:secret");
+    assert_ne!(server.cli(&["repo", "sync", "acme/app", "--wait"]).code, 0);
+    soon("the gate fails", || gate() == 2);
+    forge.host.change_account("");
+    succeeded(&server.cli(&["repo", "sync", "acme/app", "--wait"]));
+    soon("the gate passes", || gate() == 1);
+}
+
+#[test]
 fn failed_repositories_are_counted_and_leave_the_numbers_of_others_exact() {
     let (forge, server) = start();
     for number in 10..24 {

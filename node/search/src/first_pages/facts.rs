@@ -36,6 +36,9 @@ impl FirstPages {
         let withheld =
             withheld.union(request.withheld()).filter(|id| !request.visible.contains(id));
         facts.withheld = Arc::new(withheld.copied().collect());
+        if !query.about().is_of_accounts() {
+            self.add_unsearched(access, caller, &mut facts);
+        }
         // A page counts the issues beside each search of code, and shows no notes about them.
         let is_of_issues = !matches!(request.output(), Output::Counts(_))
             && matches!(query.about(), About::Tickets(_))
@@ -49,6 +52,15 @@ impl FirstPages {
             facts.code = Some(access.visible(caller, About::Code));
         }
         facts
+    }
+
+    fn add_unsearched(&self, access: &Access, caller: &Actor, facts: &mut CatalogFacts) {
+        let entries = self.manager.unsearched_entries();
+        for entry in entries.iter().filter(|entry| access.misses(caller, entry)) {
+            let list =
+                if entry.is_stand_in { &mut facts.without_readers } else { &mut facts.not_added };
+            Arc::make_mut(list).push((entry.info.clone(), entry.texts.clone()));
+        }
     }
 
     fn names_with_issues(&self, tenant: &str) -> Names {

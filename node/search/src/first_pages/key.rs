@@ -43,6 +43,7 @@ pub(crate) fn key_of(
 pub(crate) fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) -> Option<Key> {
     let digester = match &facts.code {
         _ if !facts.companions_elsewhere.is_empty() || !facts.withheld.is_empty() => return None,
+        _ if !facts.not_added.is_empty() || !facts.without_readers.is_empty() => return None,
         None if facts.stale.is_empty() => return Some(key),
         None => Digester::of_release().with("none"),
         Some(Visible::All) => Digester::of_release().with("all"),

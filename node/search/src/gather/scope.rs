@@ -49,6 +49,10 @@ pub(crate) fn shards_of(
     if tenant != caller.tenant && !has_all(&records, &names) {
         return None;
     }
+    // A name may be that of a repository which its connection could not add.
+    if !state.manager.unsearched_entries().is_empty() && !has_all(&records, &names) {
+        return None;
+    }
     if !finds_everything(state, caller) {
         // A hidden repository must look like one that does not exist. Its holder may know of newer permissions, so
         // both lead to a search of all shards.

@@ -87,6 +87,9 @@ causes! {
     Archived: RepositoryNotIndexed, Repositories,
         "these repositories are archived; restore them with `aeterna repo restore`, or exclude them with `-repo:`",
         "{} {is|are} archived; restore {it|them} with `aeterna repo restore{name}`, or exclude {it|them} with `-repo:`";
+    NotAdded: RepositoryNotIndexed, Repositories,
+        "a forge lists these repositories, but its connection could not add them; `aeterna connect list` says why",
+        "{} {is|are} on a connected forge, but could not be added; `aeterna connect list` says why";
     Stale: IndexStale, Repositories,
         "these repositories may be out of date, as their updates fail; `aeterna repo show` says why",
         "{} may be out of date, as {its|their} updates fail; `aeterna repo show{name}` says why";
@@ -233,6 +236,7 @@ impl GapCause {
                 | Self::PullRequestsWithheld
                 | Self::WithoutPullRequests
                 | Self::AccessUnconfirmed
+                | Self::NotAdded
         )
     }
 

@@ -29,7 +29,7 @@ const MAX_COUNTED: usize = 1_000;
 /// Facts about repositories that the index does not hold.
 #[derive(Clone, Debug, Default)]
 pub struct CatalogFacts {
-    /// The repositories whose updates have failed for too long, each with a remark that says how long.
+    /// The repositories whose updates were refused or are too late, each with a remark that says since when.
     pub stale: Arc<BTreeMap<RepositoryId, String>>,
     /// In a search of pull requests or issues: the code repositories that the caller may see. Each should have a
     /// companion with its name among the visible repositories of the request.
@@ -38,6 +38,10 @@ pub struct CatalogFacts {
     pub companions_elsewhere: Arc<HashSet<String>>,
     /// The repositories that the caller would see, if their forge's permissions had not expired or changed.
     pub withheld: Arc<HashSet<RepositoryId>>,
+    /// The repositories that the caller would see, if their connection had added them.
+    pub not_added: Arc<Vec<(RepositoryInfo, ForgeTexts)>>,
+    /// Stand-ins for the repositories that the caller might see, if their forge listed their readers.
+    pub without_readers: Arc<Vec<(RepositoryInfo, ForgeTexts)>>,
 }
 
 /// What follows a name in brackets. Only the listed ones are formatted.
@@ -72,6 +76,7 @@ pub(crate) fn account<'a>(
     ledger.enter_unindexed();
     ledger.enter_stale(facts);
     ledger.enter_withheld(facts);
+    ledger.enter_listed_by_forges(facts);
     for snapshot in running.snapshots {
         ledger.enter_indexed(snapshot);
         if running.query.history.is_some() {
@@ -186,6 +191,19 @@ impl<'a> Ledger<'a> {
                 .or(unindexed.map(|one| (&one.info, &one.texts)))
         };
         if facts.withheld.iter().filter_map(described).any(|one| self.selects(&withheld, one)) {
+            self.entries.insert(GapCause::AccessUnconfirmed, BTreeMap::new());
+        }
+    }
+
+    /// These are in no shard, so every node reports them, and the merge drops the repetitions.
+    fn enter_listed_by_forges(&mut self, facts: &'a CatalogFacts) {
+        let query = self.running.query;
+        for (info, texts) in facts.not_added.iter() {
+            if may_match(query, (info, texts)) {
+                self.write(GapCause::NotAdded, Cow::Borrowed(&info.name), Remark::None);
+            }
+        }
+        if facts.without_readers.iter().any(|(info, texts)| may_match(query, (info, texts))) {
             self.entries.insert(GapCause::AccessUnconfirmed, BTreeMap::new());
         }
     }
