@@ -32,7 +32,19 @@ fn excluded_paths_are_in_no_search_and_return_when_the_rules_change() {
     let patterns = ["--exclude-path", "vendor/", "--exclude-path", "*.min.js"];
     succeeded(&server.cli(&[&["repo", "add", &git.url(), "--wait"], &patterns[..]].concat()));
     assert_indexed(&server, &first, &["main.js"]);
-    assert_eq!(server.search("needle", "").json()["complete"], true);
+    let is_complete = |query: &str| server.search(query, "").json()["complete"] == true;
+    let old = format!("needle repo:owner/shop rev:{first}");
+    for query in ["needle", "needle path:data/", "needle lang:json", "type:diff needle", &old] {
+        assert!(!is_complete(query), "{query}");
+    }
+    for query in ["needle -path:data/", "needle path:vendor/", "needle lang:javascript"] {
+        assert!(is_complete(query), "{query}");
+    }
+    let gate = server.cli(&["search", "--require-complete", "absent"]);
+    assert_eq!(gate.code, 2, "{gate:?}");
+    succeeded(&server.cli(&["repo", "set", "owner/shop", "--exclude-path", "data/", "--wait"]));
+    assert!(is_complete("needle"));
+    succeeded(&server.cli(&[&["repo", "set", "owner/shop", "--wait"], &patterns[..]].concat()));
 
     let list = "/api/v1/repos/owner%2Fshop/not-indexed?limit=2";
     let listed = server.get(list).json();

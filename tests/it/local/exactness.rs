@@ -117,6 +117,11 @@ fn queries_cover_hidden_files_that_are_committed_and_name_the_others() {
     git.write(".env.example", b"marker\n");
     git.write(".ignore", b".github/\n");
     assert_eq!(user.search(&root, &["marker"]), [".env.example:1:marker"]);
+
+    let gate = |query| user.run(&root, &["search", "--local", "--require-complete", query]).code;
+    assert_eq!(gate("absent"), 1);
+    git.commit("ignore");
+    assert_eq!([gate("absent"), gate("absent -path:.github/")], [2, 1]);
 }
 
 #[test]

@@ -14,6 +14,7 @@ type Ids = HashSet<RepositoryId>;
 #[derive(Default)]
 pub(super) struct SearchMemo {
     has_damage: OnceLock<bool>,
+    with_ignore_files: OnceLock<Vec<RepositoryId>>,
     /// The visible set of the last search, and its hash. The weak reference keeps the address from being reused.
     visible: Mutex<(Weak<Ids>, u64)>,
 }
@@ -34,6 +35,16 @@ impl Snapshot {
     pub(crate) fn has_damaged_repository(&self) -> bool {
         let states = || self.manifest.repositories.values();
         *self.memo.has_damage.get_or_init(|| states().any(|state| state.damaged))
+    }
+
+    /// Returns the repositories whose own ignore files may keep files out of the index.
+    pub(crate) fn with_ignore_files(&self) -> &[RepositoryId] {
+        self.memo.with_ignore_files.get_or_init(|| {
+            let states = self.manifest.repositories.iter().filter(|(_, state)| {
+                state.ignored_files.is_some() || !state.exclusions.rules.ignore_file.is_empty()
+            });
+            states.map(|(id, _)| *id).collect()
+        })
     }
 
     /// Returns [`hash_of_ids`] of the repositories that are in `visible`.

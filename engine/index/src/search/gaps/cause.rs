@@ -153,6 +153,9 @@ causes! {
         "the history of {} is archived for lack of use; a search with `repo:` starts its restore";
     AccessUnconfirmed: RepositoryNotIndexed, Repositories,
         "some repositories are hidden until their forge confirms your access; if this lasts, ask an administrator";
+    FilesIgnored: FileNotIndexed, Repositories,
+        "ignore files in these repositories hide files that may match; remove their rules, or exclude the files with `-path:`",
+        "an ignore file in {} hides files that may match; remove its rule, or exclude the files with `-path:`";
     SymbolsUnread: IndexStale, Repositories,
         "symbols of some files are still being read; ask again in a moment",
         "the definitions of {} are still being read; `aeterna repo status` shows the progress";

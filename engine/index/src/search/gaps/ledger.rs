@@ -5,6 +5,7 @@
 //! missing altogether are reported by the node that was asked.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use aeterna_query::dates::day;
 
 use super::cause::GapCause;
 use super::gap::Gap;
+use super::ignored::{IgnoredTest, depends_on_files};
 use super::item::GapSubject;
 use super::pull_requests;
 use super::unindexed::may_match;
@@ -77,6 +79,9 @@ pub(crate) fn account<'a>(
     ledger.enter_stale(facts);
     ledger.enter_withheld(facts);
     ledger.enter_listed_by_forges(facts);
+    if depends_on_files(running.query) {
+        ledger.enter_ignored();
+    }
     for snapshot in running.snapshots {
         ledger.enter_indexed(snapshot);
         if running.query.history.is_some() {
@@ -205,6 +210,32 @@ impl<'a> Ledger<'a> {
         }
         if facts.without_readers.iter().any(|(info, texts)| may_match(query, (info, texts))) {
             self.entries.insert(GapCause::AccessUnconfirmed, BTreeMap::new());
+        }
+    }
+
+    fn enter_ignored(&mut self) {
+        let running = self.running;
+        let cause = GapCause::FilesIgnored;
+        let test = LazyCell::new(|| IgnoredTest::new(running));
+        for snapshot in running.snapshots {
+            for id in snapshot.with_ignore_files() {
+                if self.has_room(cause)
+                    && let Some(state) = snapshot.manifest.repositories.get(id)
+                    && self.selects(&running.request.visible, (&state.info, &state.texts))
+                    && let Some(path) = test.first_in(state, snapshot.folders.contains(id))
+                {
+                    let remark = if path.is_empty() { Remark::None } else { Remark::Text(path) };
+                    self.write(cause, Cow::Borrowed(&state.info.name), remark);
+                }
+            }
+        }
+        for mounted in running.segments.iter().filter_map(|segment| segment.mount) {
+            if mounted.snapshot.with_ignore_files().contains(&mounted.id)
+                && test.concerns_submodule(mounted)
+            {
+                let remark = Remark::Text(&mounted.mount.folder);
+                self.write(cause, Cow::Borrowed(&mounted.mount.parent.info.name), remark);
+            }
         }
     }
 

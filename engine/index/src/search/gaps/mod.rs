@@ -6,6 +6,7 @@ pub(super) mod definitions;
 pub(super) mod examples;
 pub(super) mod files_left_out;
 pub(super) mod gap;
+mod ignored;
 pub(super) mod item;
 pub(super) mod ledger;
 pub(super) mod left_out;

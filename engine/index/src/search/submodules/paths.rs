@@ -55,7 +55,7 @@ fn has_names(text: &str, names: &str, next: &[&str]) -> bool {
 }
 
 /// A pattern for paths, prepared for tests of folders.
-pub(super) struct FolderTest<'a> {
+pub(crate) struct FolderTest<'a> {
     pub(super) atom: &'a Atom,
     /// Folded texts, one of which begins each match.
     prefixes: Option<Vec<String>>,
@@ -65,7 +65,7 @@ pub(super) struct FolderTest<'a> {
 }
 
 impl<'a> FolderTest<'a> {
-    pub(super) fn new(atom: &'a Atom) -> Self {
+    pub(crate) fn new(atom: &'a Atom) -> Self {
         let mut pattern = atom.pattern.clone();
         pattern.case = Case::Sensitive;
         if let Matcher::Regex(source) = &mut pattern.matcher {
@@ -88,7 +88,7 @@ impl<'a> FolderTest<'a> {
 
     /// Returns whether the paths of all files in a folder match, or none does; `None` if that depends on the file. Both
     /// folders end in `/`. A pattern that begins with `outer`, the enclosing submodule, counts from the root.
-    pub(super) fn decides(&self, outer: &str, folder: &str, pace: &Pace) -> Option<bool> {
+    pub(crate) fn decides(&self, outer: &str, folder: &str, pace: &Pace) -> Option<bool> {
         if self.atom.finds.is_match(folder.as_bytes(), pace).ok()? {
             return self.is_open_ended.then_some(true);
         }
