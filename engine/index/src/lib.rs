@@ -124,6 +124,6 @@ pub use shard::{
     OmittedFile, Shard, ShardSet, ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
 pub use shard::{
-    ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch, StoredFile,
+    ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch, SourceError, StoredFile,
 };
 pub use ticket::Ticket;

@@ -14,6 +14,7 @@ impl Skipped {
             subjects: Vec::new(),
             more: None,
             message: message.into(),
+            brief: None,
             items: Vec::new(),
             repositories: None,
         }
@@ -155,6 +156,7 @@ impl From<engine::Gap> for Skipped {
             subjects: listed.into_iter().map(GapSubject::from).collect(),
             more,
             message: gap.message,
+            brief: gap.brief,
             repositories,
         }
     }

@@ -11,7 +11,7 @@ use aeterna_index::search::{self as engine, GapCause, GapItem, OmittedKind};
 use aeterna_query::AlertCode;
 
 use crate::indexing::grouped;
-use crate::search::{MissingRepositories, Relation, SearchNotice, Skipped};
+use crate::search::{GapSubject, MissingRepositories, Relation, SearchNotice, Skipped};
 
 /// Number of notes above the results.
 pub const ABOVE_RESULTS: usize = 2;
@@ -19,8 +19,6 @@ pub const ABOVE_RESULTS: usize = 2;
 pub const CHANGES_OMITTED: &str = "changes-omitted";
 /// Code of the alert that names the line which defines a command-line flag.
 pub const FLAG_DEFINITION: &str = "flag-definition";
-/// Precedes `repository:path:line` in the message of that alert.
-pub const FLAG_DEFINED_IN: &str = " may be defined without its dashes in ";
 /// Number of files that a note names.
 const NAMED_FILES: usize = 2;
 
@@ -104,7 +102,10 @@ impl Note {
     }
 
     pub fn of_alert(alert: &SearchNotice) -> Self {
-        let phrases = with_flag_line(alert).unwrap_or_else(|| vec![Phrase::plain(&alert.message)]);
+        let phrases = match &alert.subject {
+            Some(line) if alert.code == FLAG_DEFINITION => of_flag(line),
+            _ => vec![Phrase::plain(&alert.message)],
+        };
         let rewrite = alert.rewrite.clone().filter(|rewrite| !only_quotes(alert, rewrite));
         Self { phrases, code: alert.code.clone(), rewrite, ..Self::default() }
     }
@@ -128,24 +129,29 @@ fn only_quotes(alert: &SearchNotice, rewrite: &str) -> bool {
     if alert.code == AlertCode::LiteralQuery.as_str() {
         return rewrite.starts_with('"') && rewrite.ends_with('"');
     }
-    // The message begins with the word, and the rewrite may also serve other alerts.
-    let word = alert.message.split('`').nth(1);
+    // The rewrite may also serve other alerts.
+    let word = alert.subject.as_ref().and_then(|subject| subject.name.as_ref());
     alert.code == AlertCode::LooksLikeQualifier.as_str()
         && word.is_some_and(|word| rewrite.contains(&format!("\"{word}")))
 }
 
-fn with_flag_line(alert: &SearchNotice) -> Option<Vec<Phrase>> {
-    let parts = alert.message.split_once(FLAG_DEFINED_IN);
-    let (flag, rest) = parts.filter(|_| alert.code == FLAG_DEFINITION)?;
-    let (place, text) = rest.split_once(": `")?;
-    let (file, line) = place.rsplit_once(':')?;
-    let (repository, path) = file.split_once(':')?;
-    let (repository, path, line) = (repository.to_owned(), path.to_owned(), line.parse().ok());
-    Some(vec![
-        Phrase::plain(format!("{flag}{FLAG_DEFINED_IN}")),
-        Phrase::naming(place, Subject::File { repository, path, line }),
-        Phrase::plain(format!(": `{text}")),
-    ])
+/// Returns the alert about a line that defines a flag. The subject's name is the flag, and its remark the line's text.
+pub fn flag_definition(line: GapSubject) -> SearchNotice {
+    let message = String::from_iter(of_flag(&line).into_iter().map(|phrase| phrase.text));
+    SearchNotice { subject: Some(Box::new(line)), ..SearchNotice::new(FLAG_DEFINITION, message) }
+}
+
+fn of_flag(subject: &GapSubject) -> Vec<Phrase> {
+    let flag = subject.name.as_deref().unwrap_or_default();
+    let text = subject.remark.as_deref().unwrap_or_default();
+    let repository = subject.repository.clone().unwrap_or_default();
+    let path = subject.path.clone().unwrap_or_default();
+    let place = format!("{repository}:{path}:{}", subject.line.unwrap_or(1));
+    vec![
+        Phrase::plain(format!("`{flag}` may be defined without its dashes in ")),
+        Phrase::naming(&place, Subject::File { repository, path, line: subject.line }),
+        Phrase::plain(format!(": `{text}`")),
+    ]
 }
 
 /// The things that a sentence is about.

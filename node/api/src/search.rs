@@ -366,6 +366,9 @@ pub struct Skipped {
     pub more: Option<Count>,
     /// Human-readable reason.
     pub message: String,
+    /// The message without its technical details, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub brief: Option<String>,
     /// Names of the affected items; at most ten. If there are more, `repositories` counts them, or the last item reads
     /// like `and 4 more`. Items that count files, like `2: CAUSE`, are followed by a few of them as `REPOSITORY:PATH`.
     pub items: Vec<String>,
@@ -398,6 +401,21 @@ pub struct SearchNotice {
     /// The byte range of the query that the alert refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Span>,
+    /// The line that `flag-definition` points to, or the word that `looks-like-qualifier` is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<Box<GapSubject>>,
+}
+
+impl SearchNotice {
+    pub fn new(code: &str, message: impl Into<String>) -> Self {
+        Self {
+            code: code.to_owned(),
+            message: message.into(),
+            rewrite: None,
+            position: None,
+            subject: None,
+        }
+    }
 }
 
 /// Documents by attribute, most frequent first; at most 1,000 values of each.
@@ -534,6 +552,7 @@ impl From<engine::Alert> for SearchNotice {
             message: alert.message,
             rewrite: alert.rewrite,
             position: alert.position.map(Span::from),
+            subject: None,
         }
     }
 }

@@ -513,7 +513,7 @@ pub(crate) fn skipped_line(skipped: &Skipped) -> String {
     let line = match repositories_of_failed_shards(skipped) {
         Some(names) => {
             // Only the JSON output has the full reason.
-            let reason = skipped.message.split(": ").next().unwrap_or_default();
+            let reason = skipped.brief.as_ref().unwrap_or(&skipped.message);
             format!("not searched: {names} ({reason})")
         }
         None => format!("incomplete: {}", skipped.sentence()),
@@ -533,7 +533,8 @@ mod tests {
         let skipped = reasons.iter().map(|reason| {
             json!({
                 "reason": reason, "cause": reason, "subjects": [{"shard": 4}, {"shard": 5}],
-                "message": "node-4 does not answer: why", "items": ["shard 4", "shard 5"],
+                "message": "node-4 does not answer: why", "brief": "node-4 does not answer",
+                "items": ["shard 4", "shard 5"],
             })
         });
         serde_json::from_value(json!({

@@ -58,6 +58,8 @@ pub(crate) struct Answer {
     /// Numbers of the lines already shown in the last group.
     lines: HashSet<u32>,
     notes: Vec<String>,
+    /// Number of the first `notes` that are gaps.
+    gaps: usize,
 }
 
 impl Answer {
@@ -73,6 +75,7 @@ impl Answer {
             title: None,
             lines: HashSet::new(),
             notes: Vec::new(),
+            gaps: 0,
         }
     }
 
@@ -162,8 +165,7 @@ impl Answer {
     /// Adds a note right after the gaps, so that it is truncated last.
     pub(crate) fn warning(&mut self, note: String) {
         if !self.notes.contains(&note) {
-            let gaps = self.notes.iter().take_while(|note| note.starts_with(INCOMPLETE)).count();
-            self.notes.insert(gaps, note);
+            self.notes.insert(self.gaps, note);
         }
     }
 
@@ -172,6 +174,7 @@ impl Answer {
         let note = format!("{INCOMPLETE}{reason}");
         if !self.notes.contains(&note) {
             self.notes.insert(0, note);
+            self.gaps += 1;
         }
     }
 

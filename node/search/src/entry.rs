@@ -8,10 +8,12 @@ use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::report::Completeness;
-use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters, Skipped};
+use aeterna_node_api::search::{
+    GapSubject, LISTED_ITEMS, SearchAnswer, SearchNotice, SearchParameters, Skipped,
+};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose, Request};
-use aeterna_query::Query;
+use aeterna_query::{AlertCode, Query};
 
 use crate::advice::{advise, explain_question, omitted, packages};
 use crate::answer::Collected;
@@ -37,6 +39,17 @@ impl ServerState {
         let (is_shortened, query) = (short.is_some(), short.unwrap_or(query));
         let request = Request::new(self, &self.config, caller, purpose, query, parameters)?;
         Ok(request.with(Flag::Shortened, is_shortened))
+    }
+}
+
+/// Gives an alert about a word that looks like a qualifier its subject: the word up to its colon.
+fn name_word(alert: &mut SearchNotice, query: &Query) {
+    if alert.code == AlertCode::LooksLikeQualifier.as_str()
+        && let Some(position) = alert.position
+        && let Some(term) = query.text().get(position.start as usize..position.end as usize)
+        && let Some(word) = term.trim_start_matches('-').split_inclusive(':').next()
+    {
+        alert.subject = Some(Box::new(GapSubject::named(word)));
     }
 }
 
@@ -145,6 +158,7 @@ impl Search<'_> {
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
         let offer = omitted::offer(&self.request.query(), &response.skipped);
         let mut answer = SearchAnswer::from_outcome(response, self.shards());
+        answer.alerts.iter_mut().for_each(|alert| name_word(alert, &self.request.query()));
         answer.alerts.extend(offer.filter(|_| self.request.is_first_page()));
         let is_text = answer.alerts.iter().any(|alert| alert.code == SEARCHED_AS_TEXT);
         let text = as_text(&self.request.query()).filter(|_| is_text);

@@ -72,7 +72,7 @@ pub struct Read {
 #[serde(rename_all = "camelCase")]
 pub struct Reading {
     pub complete: bool,
-    /// The reasons why the answer is incomplete, each with its message.
+    /// The causes of the gaps, each with its message.
     pub skipped: Vec<String>,
     pub repositories: BTreeMap<String, Found>,
 }
@@ -164,7 +164,10 @@ impl Read {
             let found = recognise(self.kind, &name, &items).unwrap_or_else(|| mixture(&items));
             (name, found)
         };
-        let reason = |one: &Value| format!("{}: {}", text(&one["reason"]), text(&one["message"]));
+        let reason = |one: &Value| {
+            let cause = one.get("cause").unwrap_or(&one["reason"]);
+            format!("{}: {}", text(cause), text(&one["message"]))
+        };
         // Only the first page is read, so an answer with further pages is incomplete.
         let complete = matches!(self.kind, Kind::File | Kind::Blame)
             || (body["complete"] == true && body["nextCursor"].is_null());

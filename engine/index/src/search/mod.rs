@@ -26,7 +26,7 @@ pub use compile::query::{Linguist, new_query};
 pub use compile::wording::is_definition_keyword;
 pub use counting::CountMethod;
 pub use dependencies::{affects_dependencies, decides_dependencies};
-pub use gaps::cause::{GapCause, HISTORY_ARCHIVED};
+pub use gaps::cause::GapCause;
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapReason};
 pub use gaps::item::{GapItem, GapSubject};

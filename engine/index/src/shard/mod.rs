@@ -74,7 +74,7 @@ use self::live::Live;
 pub use self::maintain::{Erasure, Maintenance};
 pub use self::manifest::MANIFEST as MANIFEST_FILE;
 use self::manifest::{Manifest, SegmentEntry, sync_folder};
-pub use self::past::{CommitSource, RevisionSource};
+pub use self::past::{CommitSource, RevisionSource, SourceError};
 pub use self::scratch::Scratch;
 pub use self::set::ShardSet;
 pub(crate) use self::set::shard_number;

@@ -62,6 +62,21 @@ const SEGMENT_FILES: usize = 1_024;
 const FIRST_ID: u64 = 1 << 62;
 const BUILD_LOCKS: usize = 16;
 
+/// Reason why a source cannot look up a commit.
+#[derive(Debug)]
+pub enum SourceError {
+    /// The history must be restored first.
+    Archived,
+    /// Any other reason, for people.
+    Unreadable(String),
+}
+
+impl From<String> for SourceError {
+    fn from(why: String) -> Self {
+        Self::Unreadable(why)
+    }
+}
+
 /// Gives searches access to commits that are not indexed. Errors are shown to the caller of the search.
 pub trait RevisionSource: Send + Sync {
     /// Returns whether searches may read commits that are not indexed.
@@ -75,7 +90,7 @@ pub trait RevisionSource: Send + Sync {
         &self,
         repository: &RepositoryInfo,
         indexed: BTreeMap<RevisionName, String>,
-    ) -> Result<Box<dyn CommitSource>, String>;
+    ) -> Result<Box<dyn CommitSource>, SourceError>;
 }
 
 /// The commits of one repository. Its methods fail when `stop` returns true.
@@ -88,7 +103,7 @@ pub trait CommitSource {
         &self,
         wanted: &PastRevision,
         stop: &dyn Fn() -> bool,
-    ) -> Result<Option<String>, String>;
+    ) -> Result<Option<String>, SourceError>;
 
     /// Lists every file of a commit.
     ///
@@ -147,6 +162,7 @@ pub(crate) enum Needs {
 pub(crate) enum Refusal {
     Late,
     TooLarge,
+    Archived,
     Unreadable(String),
 }
 
@@ -183,6 +199,13 @@ impl Allowance {
             (true, _) => Refusal::TooLarge,
             (false, true) => Refusal::Late,
             (false, false) => Refusal::Unreadable(otherwise()),
+        }
+    }
+
+    pub(crate) fn refusal_for(&self, error: SourceError) -> Refusal {
+        match error {
+            SourceError::Archived => Refusal::Archived,
+            SourceError::Unreadable(why) => self.refusal(|| why),
         }
     }
 

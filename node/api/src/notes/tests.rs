@@ -7,8 +7,7 @@ fn gap(reason: &str, message: &str, items: &[&str]) -> Skipped {
 }
 
 fn alert(code: &str, message: &str, rewrite: &str) -> SearchNotice {
-    let (code, message, rewrite) = (code.to_owned(), message.to_owned(), Some(rewrite.to_owned()));
-    SearchNotice { code, message, rewrite, position: None }
+    SearchNotice { rewrite: Some(rewrite.to_owned()), ..SearchNotice::new(code, message) }
 }
 
 fn subjects(note: &Note) -> Vec<Subject> {
@@ -107,7 +106,9 @@ fn a_gap_and_an_alert_come_first() {
 #[test]
 fn quotes_are_not_offered_for_text() {
     let offers = |code: AlertCode, rewrite: &str| {
-        Note::of_alert(&alert(code.as_str(), "`Key:` is text", rewrite)).rewrite.is_some()
+        let subject = Some(Box::new(GapSubject::named("Key:")));
+        let alert = SearchNotice { subject, ..alert(code.as_str(), "it is text", rewrite) };
+        Note::of_alert(&alert).rewrite.is_some()
     };
     assert!(!offers(AlertCode::LiteralQuery, "\"name(\""));
     assert!(offers(AlertCode::LiteralQuery, "\"name(\" lang:go"));

@@ -94,8 +94,7 @@ impl PastedKind {
             Self::Report => "the related results are the functions and files that fit this report",
             Self::Code => "the related results are the places that have these lines",
         };
-        let (code, message) = (self.code().to_owned(), message.to_owned());
-        SearchNotice { code, message, rewrite: None, position: None }
+        SearchNotice::new(self.code(), message)
     }
 
     fn code(self) -> &'static str {

@@ -151,7 +151,9 @@ fn lacks_shards(answer: &SearchAnswer) -> bool {
 }
 
 fn names_shards(answer: &SearchAnswer, reason: GapReason) -> bool {
-    answer.skipped.iter().any(|one| one.reason == reason.as_str() && one.is_of_shards())
+    let mut gaps = answer.skipped.iter().filter(|one| one.reason == reason.as_str());
+    // A server before 0.7.0 sends neither a cause nor subjects.
+    gaps.any(|one| one.is_of_shards() || one.cause.is_none())
 }
 
 /// Returns the size of the page after this one. Each page plans the search again, so few pages are faster.

@@ -5,15 +5,14 @@ use std::cmp::Reverse;
 use std::ops::Range;
 use std::time::Duration;
 
-use aeterna_node_api::notes::{FLAG_DEFINED_IN, FLAG_DEFINITION};
-use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult};
+use aeterna_node_api::notes::flag_definition;
+use aeterna_node_api::search::{GapSubject, SearchAnswer, SearchNotice, SearchResult};
 use aeterna_node_scoring::is_comment;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, Query, TokenKind, any_of, quoted};
 use aeterna_syntax::languages::{Language, LanguageType, is_example, is_test, is_vendored};
 
 use super::Advisor;
-use crate::related::alert;
 
 const NAME_BYTES: Range<usize> = 3..80;
 /// Number of files that are searched for the definition, and of matches in each.
@@ -108,12 +107,15 @@ impl Advisor<'_> {
         let term = string.map_or_else(|| name.replace('-', "_"), |string| quoted(string));
         let shown = text[..text.floor_char_boundary(SHOWN_BYTES)].replace('`', "'");
         let rest = if text.len() > SHOWN_BYTES { "…" } else { "" };
-        let message = format!(
-            "`--{name}`{FLAG_DEFINED_IN}{}:{}:{number}: `{shown}{rest}`",
-            result.repository, result.path
-        );
+        let line = GapSubject {
+            repository: Some(result.repository.clone()),
+            path: Some(result.path.clone()),
+            line: Some(number),
+            remark: Some(format!("{shown}{rest}")),
+            ..GapSubject::named(format!("--{name}"))
+        };
         let rewrite = Some(typed.with_term(position, &term).to_string());
-        answer.alerts.push(SearchNotice { rewrite, ..alert(FLAG_DEFINITION, message) });
+        answer.alerts.push(SearchNotice { rewrite, ..flag_definition(line) });
     }
 }
 

@@ -29,7 +29,7 @@ const NAME_START: &str = "_?_?_?";
 
 fn offer(word: &OnlyWord, code: &str, message: String, rewrite: String) -> SearchNotice {
     let position = Some(Span::from((word.position.start, word.position.end)));
-    SearchNotice { code: code.to_owned(), message, rewrite: Some(rewrite), position }
+    SearchNotice { rewrite: Some(rewrite), position, ..SearchNotice::new(code, message) }
 }
 
 /// Finds the id in `3f5d5b6`, `acme/api@3f5d5b6`, a forge's link to a commit, `v1.2-4-g3f5d5b6` and a version of Go.

@@ -12,5 +12,5 @@ pub(super) fn alert(Search { state, request, .. }: Search<'_>) -> Option<SearchN
         "`path:` selects hidden or ignored files that are not indexed, such as `{example}`; \
          `aeterna grep -uu` searches them"
     );
-    Some(SearchNotice { code: CODE.to_owned(), message, rewrite: None, position: None })
+    Some(SearchNotice::new(CODE, message))
 }

@@ -115,15 +115,16 @@ impl NodeFailure {
     }
 
     fn skipped(&self, node: &NodeName, shards: impl Iterator<Item = u32>) -> Gap {
-        Gap::new(GapReason::ShardUnavailable, self.message(node)).with_shards(shards)
+        self.gap(node).with_shards(shards)
     }
 
-    fn message(&self, node: &NodeName) -> String {
+    fn gap(&self, node: &NodeName) -> Gap {
+        let gap = |what: &str| Gap::new(GapReason::ShardUnavailable, format!("{node} {what}"));
         match self {
-            Self::Silent => format!("{node} does not answer"),
-            Self::Broken(why) => format!("{node} does not answer: {why}"),
-            Self::Outdated => format!("{node} needs an upgrade to answer this query"),
-            Self::Refused(error) => format!("{node} refuses: {error}"),
+            Self::Silent => gap("does not answer"),
+            Self::Broken(why) => gap("does not answer").with_details(why),
+            Self::Outdated => gap("needs an upgrade to answer this query"),
+            Self::Refused(error) => gap("refuses").with_details(error),
         }
     }
 }

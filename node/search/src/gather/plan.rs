@@ -114,8 +114,8 @@ impl Plan {
         let lacking = || plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard.0));
         let missing: Vec<u32> = lacking().map(|(shard, _)| shard.0).collect();
         let skipped = lacking().next().map(|(_, why)| {
-            let message = format!("a part of the index is unavailable: {why}");
-            Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone())
+            let gap = Gap::new(GapReason::ShardUnavailable, "a part of the index is unavailable");
+            gap.with_details(why).with_shards(missing.clone())
         });
         let is_narrowed = scope.is_some();
         let cursor = ClusterCursor { request: hash, missing, is_narrowed, ..Default::default() };

@@ -61,7 +61,7 @@ pub(super) fn start(
                 traces::failed(|| match &failed {
                     // The reason may quote the query, which must not appear in traces.
                     NodeFailure::Refused(_) => format!("{} refuses", timer.node),
-                    failed => failed.message(&timer.node),
+                    failed => failed.gap(&timer.node).message,
                 });
                 drop(sender.send(vec![NodeMessage::Failed(failed)]).await);
             }

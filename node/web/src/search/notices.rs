@@ -190,10 +190,7 @@ mod tests {
 
     #[test]
     fn two_notes_are_shown_and_a_warning_is_the_first() {
-        let alert = |code: &str| {
-            let (code, message) = (code.to_owned(), code.to_owned());
-            SearchNotice { code, message, rewrite: None, position: None }
-        };
+        let alert = |code: &str| SearchNotice::new(code, code);
         let alerts = ["one", "two", "three", NOT_LINKED].map(alert).to_vec();
         let html = Notices::new(&new_query("a"), alerts, Vec::new(), true).notes.to_string();
         let (shown, folded) = html.split_once("<details").unwrap();

@@ -478,10 +478,9 @@ impl Results {
     fn refused(query: &Query, problem: &Problem) -> Self {
         let body = problem.body();
         let about = SearchNotice {
-            code: body.code.clone(),
-            message: body.detail.clone(),
             rewrite: body.rewrite.clone(),
             position: body.position,
+            ..SearchNotice::new(&body.code, &body.detail)
         };
         let restart = (problem.status() == StatusCode::GONE)
             .then(|| links::in_order(links::search(query.text()), query));

@@ -6,9 +6,9 @@ use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::HISTORY_ARCHIVED;
 use aeterna_index::{
-    CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
+    CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName,
+    RevisionSource, SourceError,
 };
 use aeterna_query::PastRevision;
 use aeterna_query::past::is_past;
@@ -45,7 +45,7 @@ impl RevisionSource for Mirrors {
         &self,
         repository: &RepositoryInfo,
         indexed: BTreeMap<RevisionName, String>,
-    ) -> Result<Box<dyn CommitSource>, String> {
+    ) -> Result<Box<dyn CommitSource>, SourceError> {
         let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
         let tips = object_ids(indexed.values());
         let is_archived = inner.history_archive(repository.id).is_some()
@@ -55,7 +55,7 @@ impl RevisionSource for Mirrors {
             let refs = inner.open_refs(repository.id, &|| began.elapsed() >= REFS_TIMEOUT);
             let refs =
                 refs.inspect_err(|error| tracing::warn!(%error, "cannot read archived refs"));
-            let mirror = refs.ok().flatten().ok_or(HISTORY_ARCHIVED)?;
+            let mirror = refs.ok().flatten().ok_or(SourceError::Archived)?;
             let objects = mirror.objects(1).map_err(explain)?;
             (mirror, objects)
         } else {
@@ -142,7 +142,7 @@ impl Commits {
     }
 
     /// Fails unless the refs alone show that an archived history lacks a revision.
-    fn check_absent_from_refs(&self, wanted: &PastRevision) -> Result<(), String> {
+    fn check_absent_from_refs(&self, wanted: &PastRevision) -> Result<(), SourceError> {
         let refs = self.mirror.refs().map_err(explain)?.refs;
         let name = wanted.start.strip_prefix("tags/").unwrap_or(&wanted.start);
         let tag = format!("refs/tags/{name}");
@@ -150,7 +150,7 @@ impl Commits {
             || is_past(name)
             || refs.len() >= MAX_LISTED_TAGS
             || refs.keys().any(|known| *known == tag);
-        if may_exist { Err(HISTORY_ARCHIVED.to_owned()) } else { Ok(()) }
+        if may_exist { Err(SourceError::Archived) } else { Ok(()) }
     }
 
     /// Fails if a revision that was not found may exist nevertheless.
@@ -193,7 +193,7 @@ impl CommitSource for Commits {
         &self,
         wanted: &PastRevision,
         stop: &dyn Fn() -> bool,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, SourceError> {
         if self.is_archived {
             return self.check_absent_from_refs(wanted).map(|()| None);
         }
@@ -201,9 +201,10 @@ impl CommitSource for Commits {
         let (branch, start) = match revisions.resolve(Some(&wanted.start)) {
             Ok(start) => (start.name, start.commit),
             Err(ManagerError::RevisionNotIndexed { .. }) => {
-                return self.check_absent(&revisions, wanted, stop).map(|()| None);
+                self.check_absent(&revisions, wanted, stop)?;
+                return Ok(None);
             }
-            Err(error) => return Err(explain(error)),
+            Err(error) => return Err(explain(error).into()),
         };
         let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };
         let found = self.last_before(start, second, stop)?;

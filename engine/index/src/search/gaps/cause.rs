@@ -17,10 +17,6 @@ use serde::{Deserialize, Serialize};
 
 use super::gap::{Gap, GapReason};
 
-/// Message of the gap for archived histories. A source of past revisions fails with it too.
-pub const HISTORY_ARCHIVED: &str = "the history is archived for lack of use; a search with `repo:` \
-    starts its restore, and finds it a moment later";
-
 /// What the gaps of a cause list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Subjects {
@@ -149,7 +145,7 @@ causes! {
         changes of merges and lock files; ask again later",
         "the history of {} is being read again, as this version also indexes the changes of merges and lock files";
     HistoryArchived: HistoryCut, Repositories,
-        HISTORY_ARCHIVED,
+        "the history is archived for lack of use; a search with `repo:` starts its restore, and finds it a moment later",
         "the history of {} is archived for lack of use; a search with `repo:` starts its restore";
     AccessUnconfirmed: RepositoryNotIndexed, Repositories,
         "some repositories are hidden until their forge confirms your access; if this lasts, ask an administrator";

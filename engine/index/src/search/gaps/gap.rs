@@ -1,5 +1,7 @@
 //! Describes what an answer may lack.
 
+use std::fmt::Display;
+
 use aeterna_named_enum::named_enum;
 
 use super::cause::{GapCause, Subjects};
@@ -77,6 +79,8 @@ pub struct Gap {
     pub reason: GapReason,
     /// Explanation for people.
     pub message: String,
+    /// The message without its technical details, if it has any. Nodes do not exchange it.
+    pub brief: Option<String>,
     /// All missing shards, or at most ten other items.
     pub items: Vec<GapItem>,
     /// Number of further items.
@@ -95,12 +99,21 @@ impl Gap {
         Self {
             reason,
             message: message.into(),
+            brief: None,
             items: Vec::new(),
             unlisted: 0,
             may_have_more: false,
             cause: None,
             files: Vec::new(),
         }
+    }
+
+    /// Appends technical details to the message, such as the error of a call.
+    #[must_use]
+    pub fn with_details(mut self, details: impl Display) -> Self {
+        let message = format!("{}: {details}", self.message);
+        self.brief = Some(std::mem::replace(&mut self.message, message));
+        self
     }
 
     /// Adds shards to the items.

@@ -169,6 +169,7 @@ impl SentGap {
             items: self.items.into_iter().map(decode_item).collect(),
             files: details.files.iter().map(decode_file).collect(),
             message: self.message,
+            brief: None,
             unlisted: details.unlisted,
             may_have_more: details.may_have_more,
             cause,

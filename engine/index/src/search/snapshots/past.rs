@@ -12,20 +12,21 @@ use super::selection::{Selected, selected};
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compile::file_filter::QueryFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
-use crate::search::gaps::cause::{GapCause, HISTORY_ARCHIVED};
+use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::gaps::item::GapSubject;
 use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
 use crate::shard::past::{
     Allowance, FileFilter, MAX_SEARCH_BYTES, MAX_SEARCH_REPOSITORIES, Needs, PastRevisions,
-    Refusal, Wanted,
+    Refusal, SourceError, Wanted,
 };
 
 /// Number of repositories whose mirrors are open at once.
 const BATCH_REPOSITORIES: usize = 512;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
+const UNREADABLE: &str = "this revision cannot be searched in these repositories";
 const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
     these repositories; raise `timeout:`";
 
@@ -228,7 +229,7 @@ impl<'a> Lookup<'a> {
         let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
         let look_up = || {
             if stop() {
-                return Err(String::new());
+                return Err(SourceError::Unreadable(String::new()));
             }
             let source = revisions.open(&state.info, indexed.collect())?;
             let mut commits = BTreeMap::new();
@@ -242,7 +243,7 @@ impl<'a> Lookup<'a> {
             }
             Ok(Wanted { repository: Arc::new(state.info.clone()), source, commits })
         };
-        let wanted = look_up().map_err(|why| self.allowance.refusal(|| why))?;
+        let wanted = look_up().map_err(|error| self.allowance.refusal_for(error))?;
         Ok((!wanted.commits.is_empty()).then_some(wanted))
     }
 }
@@ -281,8 +282,7 @@ impl Gaps {
     }
 
     pub(crate) fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
-        let is_archived =
-            matches!(&why, Refusal::Unreadable(why) if why.ends_with(HISTORY_ARCHIVED));
+        let cause = matches!(why, Refusal::Archived).then_some(GapCause::HistoryArchived);
         let (reason, message) = match why {
             Refusal::Late if query.history.is_some() => {
                 (GapReason::ShardTimeout, LONG_HISTORY.to_owned())
@@ -296,12 +296,14 @@ impl Gaps {
                     MAX_SEARCH_BYTES >> 20
                 ),
             ),
-            Refusal::Unreadable(why) => (
-                GapReason::ShardUnavailable,
-                format!("this revision cannot be searched in these repositories: {why}"),
-            ),
+            Refusal::Archived => {
+                let why = GapCause::HistoryArchived.message();
+                (GapReason::ShardUnavailable, format!("{UNREADABLE}: {why}"))
+            }
+            Refusal::Unreadable(why) => {
+                (GapReason::ShardUnavailable, format!("{UNREADABLE}: {why}"))
+            }
         };
-        let cause = is_archived.then_some(GapCause::HistoryArchived);
         let gap = Gap { cause, ..Gap::new(reason, message) };
         gap.with_subjects([GapSubject::repository(&repository.name)]).append_to(&mut self.0);
     }

@@ -82,7 +82,7 @@ fn from_history(
     {
         return Err(gone());
     }
-    let failed = |why: String| allowance.refusal(|| why);
+    let failed = |error| allowance.refusal_for(error);
     let indexed = state.revisions.iter().map(|(name, one)| (name.clone(), one.commit.clone()));
     let source = source.open(info, indexed.collect()).map_err(failed)?;
     let mut moved = commits.listed.clone();
