@@ -93,6 +93,10 @@ impl Excluded {
         Self { patterns, ignore_file, problems }
     }
 
+    pub(crate) fn without_ignore_file(self) -> Self {
+        Self { ignore_file: None, ..self }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.patterns.is_empty() && self.ignore_file.is_none()
     }

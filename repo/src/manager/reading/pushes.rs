@@ -22,6 +22,7 @@ use crate::ManagerError;
 use crate::catalog::alerts::NewAlertEvent;
 use crate::catalog::pushes::{NO_COMMIT, Push};
 use crate::catalog::{Fence, Record};
+use crate::excluded::Excluded;
 use crate::git::{
     GitError, Mirror, MirrorSource, ObjectDb, Trees, commit_log, node, object_id,
     pull_request_files, pull_request_of, read_commit,
@@ -240,6 +241,11 @@ impl PushReader {
         }
     }
 
+    /// The ignore file does not apply, because the push itself may have changed it.
+    fn excluded(&self) -> Excluded {
+        self.inner.excluded(self.push.repository).without_ignore_file()
+    }
+
     pub fn files(&self) -> Result<PushedFiles, ManagerError> {
         let unread =
             |reason: &str| PushedFiles { cut: Some(reason.to_owned()), ..PushedFiles::default() };
@@ -254,7 +260,7 @@ impl PushReader {
                 }
                 None => changed_files(trees, base, commit)?,
             };
-            let excluded = self.inner.excluded(self.push.repository);
+            let excluded = self.excluded();
             old.retain(|file| !excluded.has(&file.path));
             new.retain(|file| !excluded.has(&file.path));
             let files = PushedFiles { new, old, cut: self.cut.map(str::to_owned) };
@@ -272,7 +278,7 @@ impl PushReader {
             return Ok(files);
         };
         let files = self.with_trees(|trees| {
-            let excluded = self.inner.excluded(self.push.repository);
+            let excluded = self.excluded();
             let mut list = |commit: &ObjectId| {
                 let mut files = trees.list(commit)?.files;
                 files.retain(|file| keep(&file.path) && !excluded.has(&file.path));
@@ -349,7 +355,7 @@ impl PushReader {
                 let until = Instant::now() + WALK_TIMEOUT;
                 let log = commit_log(trees, (commit, base), (0, MAX_COMMITS), until)?;
                 let Some(log) = log else { return Ok(()) };
-                let (mut bytes, excluded) = (0, self.inner.excluded(self.push.repository));
+                let (mut bytes, excluded) = (0, self.excluded());
                 for id in
                     log.commits.iter().filter_map(|one| ObjectId::from_hex(one.id.as_bytes()).ok())
                 {
