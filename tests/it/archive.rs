@@ -94,7 +94,7 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
     let check = |server: &Server| {
         assert_eq!(server.paths("needle"), ["owner/other:a.txt"]);
         let answer = server.search("needle", "").json();
-        assert_eq!(answer["complete"], true, "{answer}");
+        assert_eq!(answer["complete"], false, "{answer}");
         let message = notice(&answer).expect("an alert");
         assert!(message.contains("owner/shop") && message.contains("repo restore"), "{message}");
         for others in ["needle repo:owner/other", "needle -repo:owner/shop"] {
@@ -168,7 +168,8 @@ fn an_archived_or_misspelt_repository_makes_no_complete_zero() {
         ("absent repo:owner/ohter", 2, "owner/ohter"),
         ("absent (repo:other OR org:onwer)", 2, "onwer"),
     ] {
-        assert_eq!(server.cli(&["search", query]).code, 1, "{query}");
+        let plain = if query == "absent" { 2 } else { 1 };
+        assert_eq!(server.cli(&["search", query]).code, plain, "{query}");
         for form in ["--exact", "--json", "--count-by=repo"] {
             let ran = server.cli(&["search", "--require-complete", form, query]);
             assert!(ran.code == code && ran.stderr.contains(text), "{query} {form}: {ran:?}");
@@ -199,7 +200,7 @@ fn every_node_reports_an_archived_repository_and_another_owner_restores_it() {
         let answer = cluster.search(node, "needle", "").json();
         assert_eq!(
             (&answer["complete"], answer["results"].as_array().unwrap().len()),
-            (&true.into(), 0)
+            (&false.into(), 0)
         );
         assert!(notice(&answer).is_some_and(|message| message.contains("owner/shop")), "{answer}");
     }

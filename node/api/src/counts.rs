@@ -11,6 +11,7 @@ use utoipa::{IntoParams, ToSchema};
 
 pub use self::progress::{CountEvent, CountProgress, CountReader, PREFER_PROGRESS};
 pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
+use super::report::Completeness;
 use super::search::{Relation, SearchNotice, Skipped};
 
 /// Number of different gaps that an answer lists.
@@ -68,7 +69,7 @@ impl Counts {
             total,
             relation,
             exact_values: relation == Relation::Eq,
-            complete: skipped.is_empty(),
+            complete: Completeness::of(&skipped).is_complete(),
             skipped,
             alerts,
         }

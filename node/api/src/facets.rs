@@ -4,6 +4,7 @@ use aeterna_index::search::{self as engine, FACET_VALUES};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::report::Completeness;
 use super::search::{Count, FacetValue, Facets, Relation, SearchNotice, Skipped};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
@@ -45,6 +46,7 @@ impl From<engine::SearchOutcome> for FacetCounts {
         let documents = Count::from(outcome.counts.documents);
         let matches = Count::from(outcome.counts.matches);
         // Matches that were not counted are a lower bound beside an exact number of documents.
+        let complete = Completeness::from(&outcome).is_complete();
         let has_matches = matches.relation == Relation::Eq || documents.relation == Relation::Gte;
         Self {
             estimated: outcome.is_estimate,
@@ -53,7 +55,7 @@ impl From<engine::SearchOutcome> for FacetCounts {
             matches: (has_matches && !outcome.is_estimate).then_some(matches),
             facets: outcome.facets.unwrap_or_default().into(),
             folders: subfolders(outcome.folders, documents.value),
-            complete: outcome.complete,
+            complete,
             skipped: outcome.skipped.into_iter().map(Skipped::from_gap).collect(),
             alerts: outcome.alerts.into_iter().map(SearchNotice::from).collect(),
         }

@@ -111,10 +111,9 @@ pub(crate) const REPOSITORY_STALE: &str = "repositoryStale";
 const MAX_GAPS_OF_REASON: usize = 10;
 const FURTHER_GAPS: &str = "more was left out";
 
-/// Returns what a search left out. Unlike a search, a lookup is incomplete with archived or stale repositories: a name would
-/// look unused or undefined.
+/// Returns what a search left out. Lookups have reasons of their own for archived and stale repositories.
 pub fn gaps_of(answer: &SearchAnswer) -> impl Iterator<Item = Skipped> {
-    let caveats = answer.alerts.iter().filter_map(|alert| {
+    let renamed = answer.alerts.iter().filter_map(|alert| {
         let reason = match alert.code.as_str() {
             "archived" => REPOSITORY_ARCHIVED,
             "stale" => REPOSITORY_STALE,
@@ -122,7 +121,9 @@ pub fn gaps_of(answer: &SearchAnswer) -> impl Iterator<Item = Skipped> {
         };
         Some(Skipped::new(reason, &alert.message))
     });
-    answer.skipped.iter().filter(|_| !answer.complete).cloned().chain(caveats)
+    let is_kept =
+        |gap: &&Skipped| !matches!(gap.cause(), Some(GapCause::Archived | GapCause::Stale));
+    answer.skipped.iter().filter(is_kept).cloned().chain(renamed)
 }
 
 /// Adds a gap to a list, or merges it into the entry that is like it.

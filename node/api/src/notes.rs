@@ -79,6 +79,14 @@ impl fmt::Display for Note {
     }
 }
 
+impl SearchNotice {
+    /// Returns whether the notice only says again what one of the gaps says.
+    pub fn repeats(&self, gaps: &[Skipped]) -> bool {
+        let mut codes = gaps.iter().filter_map(|gap| gap.cause()?.alert_code());
+        codes.any(|code| code == self.code)
+    }
+}
+
 impl Note {
     /// Returns the notes of an answer, gaps first. Each names at most `most` repositories.
     pub fn all(alerts: &[SearchNotice], gaps: &[Skipped], most: usize) -> Vec<Self> {
@@ -90,7 +98,8 @@ impl Note {
             let rewrite = summary.and_then(|one| one.rewrite.clone());
             notes.push(Self { rewrite, ..Self::for_gap(first, of_changes(&changes)) });
         }
-        notes.extend(alerts.iter().filter(|one| !is_summary(one)).map(Self::of_alert));
+        let others = alerts.iter().filter(|one| !is_summary(one) && !one.repeats(gaps));
+        notes.extend(others.map(Self::of_alert));
         notes
     }
 

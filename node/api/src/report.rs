@@ -1,4 +1,4 @@
-//! The completeness of an answer, from which commands derive their exit status.
+//! The completeness of an answer. The field `complete`, exit statuses and the signs of other APIs follow from it.
 
 use aeterna_index::search::{Gap, GapReason, SearchOutcome};
 use serde::{Deserialize, Serialize};
@@ -16,9 +16,10 @@ pub enum Completeness {
     /// Everything that may match was searched, or is on a later page.
     #[default]
     Complete,
-    /// The whole index was searched, but some files, revisions or repositories are not indexed.
+    /// The whole index was searched, but some files or revisions are not indexed.
     Indexed,
-    /// The index knows only a part of what the query asks about, so an empty answer proves nothing.
+    /// A selected repository was not searched, or the index knows only a part of what the query asks about. An empty
+    /// answer proves nothing.
     Uncertain,
     /// Results are missing, because a shard did not answer or the search ended early.
     #[serde(other)]
@@ -26,20 +27,30 @@ pub enum Completeness {
 }
 
 impl Completeness {
+    /// Returns the value of an answer with these gaps.
+    pub fn of(skipped: &[Skipped]) -> Self {
+        Self::decode(skipped.is_empty(), skipped)
+    }
+
+    /// Returns the field `complete` of an answer.
+    pub fn is_complete(self) -> bool {
+        self == Self::Complete
+    }
+
     /// Derives the value for a response that lacks it: a lookup or a count.
     pub fn decode(is_complete: bool, skipped: &[Skipped]) -> Self {
         let of_gap = |gap: &Skipped| match gap.reason.as_str() {
-            REPOSITORY_ARCHIVED | REPOSITORY_STALE | "notPermitted" | "noScipIndex" => {
-                Self::Indexed
-            }
+            REPOSITORY_ARCHIVED | REPOSITORY_STALE => Self::Uncertain,
+            "notPermitted" | "noScipIndex" => Self::Indexed,
             _ => gap.to_gap().as_ref().map_or(Self::Truncated, Self::from),
         };
         Self::of_gaps(is_complete, skipped.iter().map(of_gap))
     }
 
-    /// An incomplete answer without gaps has ended early.
-    pub(crate) fn of_gaps(is_complete: bool, gaps: impl Iterator<Item = Self>) -> Self {
-        if is_complete { Self::Complete } else { gaps.max().unwrap_or(Self::Truncated) }
+    /// The worst gap decides. Without one, an answer is complete unless it has ended early.
+    fn of_gaps(is_finished: bool, gaps: impl Iterator<Item = Self>) -> Self {
+        let without_gaps = if is_finished { Self::Complete } else { Self::Truncated };
+        gaps.max().unwrap_or(without_gaps)
     }
 }
 
@@ -58,7 +69,7 @@ impl From<&Gap> for Completeness {
             }
             (_, FileNotIndexed | RevisionNotIndexed) => Self::Indexed,
             // A repository that disappears during a pipe has no name.
-            (_, RepositoryNotIndexed) if !gap.items.is_empty() => Self::Indexed,
+            (_, RepositoryNotIndexed) if !gap.items.is_empty() => Self::Uncertain,
             _ => Self::Truncated,
         }
     }

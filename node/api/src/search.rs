@@ -501,7 +501,7 @@ impl SearchAnswer {
                 duration_ms: milliseconds(response.elapsed),
                 shards: Shards { total: shards, answered: shards - failed, failed },
             },
-            complete: response.complete,
+            complete: completeness.is_complete(),
             skipped: response.skipped.into_iter().map(Skipped::from_gap).collect(),
             alerts: response.alerts.into_iter().map(SearchNotice::from).collect(),
             facets: response.facets.map(Facets::from),

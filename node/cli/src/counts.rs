@@ -5,7 +5,7 @@ use std::path::Path;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use aeterna_node_api::counts::{CountProgress, FIRST_CURSOR, Figure, Row, Trend};
+use aeterna_node_api::counts::{CountProgress, FIRST_CURSOR, Figure, Row, Trend, lowers_counts};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_query::Query;
@@ -81,7 +81,7 @@ pub(crate) async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let answer = line.show_during(add_up_parts(&client, query.text(), &parameters, &line)).await?;
     let rows = answer.rows();
     print_answer(args.json, &answer, |_| print("DATE", &rows, &answer.skipped, &answer.alerts))?;
-    Ok(exit(&rows, answer.complete, &answer.skipped))
+    Ok(exit(&rows, &answer.skipped))
 }
 
 /// The server's cursor advances through a finite list of repositories, so this ends.
@@ -158,10 +158,6 @@ pub(crate) async fn by_value(
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
     }
-    let is_stale = |alert: &&SearchNotice| alert.code == "stale";
-    if let Some(stale) = answer.alerts.iter().find(is_stale).filter(|_| args.require_complete) {
-        return Err(CommandError::Other(printable(stale.message.as_bytes())));
-    }
     if args.require_complete && answer.rows().is_empty() && query.names_repositories() {
         // Only a search refuses a name that no repository has.
         let strict = [("requireComplete", "true"), ("mode", "exact")];
@@ -180,7 +176,7 @@ pub(crate) async fn by_value(
     if answer.other_values > 0 && args.limit.is_none() && !is_for_people {
         return Ok(exit_status(true, Completeness::Truncated));
     }
-    Ok(exit(&rows, answer.complete, &answer.skipped))
+    Ok(exit(&rows, &answer.skipped))
 }
 
 async fn ask<T: DeserializeOwned>(
@@ -200,11 +196,14 @@ fn with_query(error: ClientError, query: &str) -> CommandError {
     }
 }
 
-/// A count of zero is an error whatever the reason why the answer is incomplete.
-fn exit(rows: &[Row], is_complete: bool, skipped: &[Skipped]) -> Exit {
+fn exit(rows: &[Row], skipped: &[Skipped]) -> Exit {
     let is_found = rows.iter().any(|row| matches(row) > 0);
-    let best = if is_complete { Completeness::Complete } else { Completeness::Uncertain };
-    exit_status(is_found, Completeness::decode(is_complete, skipped).max(best))
+    let mut completeness = Completeness::of(skipped);
+    // A number that is printed as `?` is no zero.
+    if skipped.iter().any(lowers_counts) {
+        completeness = completeness.max(Completeness::Uncertain);
+    }
+    exit_status(is_found, completeness)
 }
 
 fn matches(row: &Row) -> u64 {
@@ -230,8 +229,7 @@ fn print(
         out.write_all(table.as_bytes())?;
     } else {
         // One repository that cannot be indexed must not change what every script reads, as it does not fail them.
-        let is_failure =
-            Completeness::decode(skipped.is_empty(), skipped) == Completeness::Truncated;
+        let is_failure = Completeness::of(skipped) == Completeness::Truncated;
         for one in values {
             let count = match one.matches {
                 Figure::AtLeast(number) if !is_failure => Figure::Exact(number),
@@ -241,6 +239,6 @@ fn print(
         }
     }
     skipped.iter().for_each(|one| eprintln!("{}", skipped_line(one)));
-    alerts.iter().for_each(|one| note(&one.message));
+    alerts.iter().filter(|one| !one.repeats(skipped)).for_each(|one| note(&one.message));
     Ok(())
 }

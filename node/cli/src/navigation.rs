@@ -45,8 +45,8 @@ pub(crate) async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, Com
     {
         answer.append(ask(left.min(page), Some(cursor)).await?);
     }
-    answer.complete &= gaps.is_empty();
     gaps.into_iter().for_each(|gap| add_gap(&mut answer.skipped, gap));
+    answer.complete = Completeness::decode(answer.complete, &answer.skipped).is_complete();
     print(&answer, args)
 }
 

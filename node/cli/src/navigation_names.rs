@@ -9,6 +9,7 @@ use aeterna_node_api::navigation::{
     Confidence, Lookup, Navigation, Place, PositionParameters, add_gap, gaps_of,
 };
 use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
 use aeterna_query::{Qualifier, Query, all_of};
@@ -70,7 +71,8 @@ pub(crate) async fn definitions(
         let advice = format!("{} {command} {}", program(), shell_quoted(&name.name));
         eprintln!("no definition of `{typed}` was found; try `{advice}`");
     }
-    let (results, complete) = (found.iter().flat_map(places).collect(), skipped.is_empty());
+    let results = found.iter().flat_map(places).collect();
+    let complete = Completeness::of(&skipped).is_complete();
     let name = Some(name.name);
     Ok(Some((Navigation { name, results, complete, skipped, ..Navigation::default() }, rev)))
 }

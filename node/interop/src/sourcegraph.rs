@@ -16,7 +16,7 @@ use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{Alert, GapReason, Ranked, SearchOutcome};
+use aeterna_index::search::{Alert, Gap, GapCause, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_request::extract::Parameters;
@@ -340,7 +340,7 @@ fn left_out(response: &SearchOutcome, tally: &Tally, sent: u64) -> Vec<LeftOut> 
         .skipped
         .iter()
         .map(|skipped| LeftOut {
-            reason: reason_of(skipped.reason).to_owned(),
+            reason: reason_of(skipped).to_owned(),
             title: skipped.message.clone(),
             message: Skipped::from(skipped.clone()).sentence(),
             severity: "warn",
@@ -362,8 +362,14 @@ fn left_out(response: &SearchOutcome, tally: &Tally, sent: u64) -> Vec<LeftOut> 
     all
 }
 
-fn reason_of(reason: GapReason) -> &'static str {
-    match reason.broad() {
+/// Returns whether waiting does not help, unlike for a repository that Sourcegraph calls cloning.
+fn is_missing(gap: &Gap) -> bool {
+    matches!(gap.cause, Some(GapCause::Failed | GapCause::Archived))
+}
+
+fn reason_of(gap: &Gap) -> &'static str {
+    match gap.reason.broad() {
+        _ if is_missing(gap) => "repository-missing",
         GapReason::ShardTimeout => "shard-timeout",
         GapReason::MatchLimit => "shard-match-limit",
         GapReason::RepositoryNotIndexed | GapReason::IndexStale => "repository-cloning",

@@ -98,7 +98,9 @@ pub(crate) async fn note_alerts(
     let is_empty = page.is_empty() && page.found.related.is_empty();
     let is_needed = |alert: &&SearchNotice| {
         let is_on_syntax = is(alert, AlertCode::LiteralQuery) || alert.code == PASTED_TEXT;
-        PastedKind::of_notice(alert).is_none() && (is_empty || !is_on_syntax)
+        // The instructions tell agents to look for the note `stale`.
+        let is_new = alert.code == STALE || !alert.repeats(&page.found.skipped);
+        is_new && PastedKind::of_notice(alert).is_none() && (is_empty || !is_on_syntax)
     };
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();

@@ -6,6 +6,7 @@ use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
 };
 use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::Skipped;
 use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_node_request::access::Authorized;
@@ -252,7 +253,7 @@ impl Start {
             workspace.gap("fileNotIndexed", message, Some(&self.file.path));
         }
         answer.skipped = workspace.gaps();
-        Ok(Navigation { complete: answer.skipped.is_empty(), ..answer })
+        Ok(Navigation { complete: Completeness::of(&answer.skipped).is_complete(), ..answer })
     }
 
     fn place(&self, workspace: &Workspace, hit: Hit) -> Option<Place> {

@@ -208,7 +208,7 @@ impl Search<'_> {
             return Ok(None);
         }
         let (_, outcome) = self.collect(&self.probe(query, 1).with_chunks(false).with_bytes(0))?;
-        Ok(outcome.caveats.into_iter().find(|one| one.cause == Some(GapCause::Stale)))
+        Ok(outcome.skipped.into_iter().find(|one| one.cause == Some(GapCause::Stale)))
     }
 
     /// Adds to each entry about shards the repositories in them that the caller may find and the query selects. Blocks.

@@ -98,7 +98,7 @@ pub(crate) fn check_repositories(
 ) -> Outcome {
     let Search { state, caller, request, .. } = search;
     let outcome = next.run(request, sink);
-    // The engine has refused all other caveats. `type:any` has dropped this one by now.
+    // The engine refuses no caveat. `type:any` has dropped this one by now.
     if let Ok(found) = &outcome
         && request.require_complete
         && found.counts.documents.value == 0
@@ -180,7 +180,8 @@ fn check_exists(search: Search<'_>, filter: &Filter) -> Result<(), Problem> {
     let Some((name, listing)) = text_of(filter).zip(listing(filter)) else { return Ok(()) };
     let request = search.request.probe(listing, 1).everywhere().with_chunks(false);
     let (found, mut outcome) = search.collect(&request)?;
-    if !found.is_empty() || !outcome.archived.is_empty() {
+    let is_archived = outcome.skipped.iter().any(|gap| gap.cause == Some(GapCause::Archived));
+    if !found.is_empty() || is_archived {
         return Ok(());
     }
     if outcome.skipped.is_empty() {

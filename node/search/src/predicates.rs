@@ -129,7 +129,6 @@ impl Sink for Names {
 #[derive(Default)]
 struct Unknown {
     gaps: Vec<Gap>,
-    caveats: Vec<Gap>,
 }
 
 impl Unknown {
@@ -145,18 +144,12 @@ impl Unknown {
                 }
             }
         }
-        page.caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));
+        self.gaps.extend(page.caveats);
         Ok(())
     }
 
     fn add_to(self, outcome: &mut SearchOutcome) {
-        outcome.complete &= self.gaps.is_empty();
-        for gap in self.gaps {
-            if !outcome.skipped.contains(&gap) {
-                outcome.skipped.push(gap);
-            }
-        }
-        *outcome = std::mem::take(outcome).with_caveats(self.caveats);
+        *outcome = std::mem::take(outcome).with_gaps(self.gaps);
     }
 }
 

@@ -275,9 +275,11 @@ impl World {
         let words = notice.split(|c: char| !c.is_alphanumeric() && c != '/');
         let names = BTreeSet::from_iter(words.filter(|word| word.contains('/')));
         let archived = names.iter().map(|name| format!("{name}:archived"));
-        // These gaps say which repositories have no pull requests, which the results show too.
+        // The results show which repositories are archived or have no pull requests. A stale one is searched all the same.
         let gaps = each("skipped").filter(|gap| {
             gap["items"][0] != "pr:open"
+                && gap["cause"] != "archived"
+                && gap["cause"] != "stale"
                 && !text(&gap["message"]).ends_with("you may not read them")
         });
         let gaps = gaps.map(|gap| gap.to_string());

@@ -59,8 +59,8 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
     soon("the gate fails", || gate() == 2);
 
     let plain = server.cli(&["search", "\"forbidden\""]);
-    assert!(plain.code == 1 && plain.stderr.contains(NOTE), "{plain:?}");
-    assert_eq!(server.search("plan", "").json()["complete"], true);
+    assert!(plain.code == 2 && plain.stderr.contains(NOTE), "{plain:?}");
+    assert_eq!(server.search("plan", "").json()["complete"], false);
     for target in
         ["/api/v1/search?", "/api/v1/search/counts?by=repo&", "/search?", "/.api/search/stream?"]
     {
@@ -73,7 +73,7 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
         [true; 2]
     );
     let found = Agent::over_http(&server, None).call("search", &json!({"query": "plan"})).unwrap();
-    assert!(found.contains("Note: stale: ") && found.contains(NOTE), "{found}");
+    assert!(found.contains(" stale: ") && found.contains(NOTE), "{found}");
     succeeded(&server.cli(&["alert", "add", "plans", "plan"]));
     assert!(server.cli(&["alert", "events", "plans"]).stderr.contains(NOTE));
 

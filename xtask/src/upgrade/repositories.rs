@@ -34,6 +34,7 @@ pub(crate) struct Repositories {
 pub(crate) struct Found {
     /// The found files, each as its repository and path.
     pub(crate) files: BTreeSet<String>,
+    /// Whether the whole index was searched. Stale repositories do not count, as drills delete remotes.
     pub(crate) is_complete: bool,
     /// The answer's explanation of omitted results.
     pub(crate) skipped: Value,
@@ -45,9 +46,11 @@ impl Found {
         let file = |result: &Value| {
             Some(format!("{} {}", result["repository"].as_str()?, result["path"].as_str()?))
         };
+        let gaps = answer["skipped"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_only_stale = !gaps.is_empty() && gaps.iter().all(|gap| gap["cause"] == "stale");
         Ok(Self {
             files: results.iter().filter_map(file).collect(),
-            is_complete: answer["complete"] == true,
+            is_complete: answer["complete"] == true || is_only_stale,
             skipped: answer["skipped"].clone(),
         })
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::{CountedValue, Row, TrendStep, add_skipped, relation};
+use crate::report::Completeness;
 use crate::search::{Relation, SearchNotice, Skipped};
 
 /// The cursor that asks for the first part of a trend.
@@ -131,8 +132,8 @@ impl Trend {
             }
         }
         skipped.extend(progress.next_cursor.is_some().then(|| progress.gap()));
-        let (complete, progress) = (skipped.is_empty(), Some(progress));
-        Self { points, uncounted, complete, skipped, alerts, progress }
+        let complete = Completeness::of(&skipped).is_complete();
+        Self { points, uncounted, complete, skipped, alerts, progress: Some(progress) }
     }
 
     /// Returns every day, oldest first.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aeterna_index::search::{GapReason, Relation};
+use aeterna_index::search::{Gap, GapReason, Relation};
 use aeterna_node_api::search::Skipped;
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::in_process::{InProcess, Routes};
@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 use super::document::SearchArguments;
 use super::tally::Tally;
 use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
-use super::{Plan, REFUSED, milliseconds, plan, refused};
+use super::{Plan, REFUSED, is_missing, milliseconds, plan, refused};
 use crate::contents::contents;
 use crate::zoekt::{Requester, collected};
 
@@ -118,14 +118,13 @@ async fn run(
     results.iter().for_each(|result| tally.add(result));
     let is_cut =
         response.next.is_some() || response.counts.documents.relation == Relation::GreaterOrEqual;
-    let named = |reason: GapReason| -> Vec<Value> {
-        let items = response
-            .skipped
-            .iter()
-            .filter(|skipped| skipped.reason == reason)
-            .flat_map(|skipped| &skipped.items);
+    let named = |is_wanted: fn(&Gap) -> bool| -> Vec<Value> {
+        let gaps = response.skipped.iter().filter(|gap| is_wanted(gap));
+        let items = gaps.flat_map(|gap| &gap.items);
         items.map(|item| json!({"name": item.to_string()})).collect()
     };
+    let cloning = named(|gap| gap.reason == GapReason::RepositoryNotIndexed && !is_missing(gap));
+    let timed_out = named(|gap| gap.reason == GapReason::ShardTimeout);
     let is_listed =
         |reason| matches!(reason, GapReason::RepositoryNotIndexed | GapReason::ShardTimeout);
     let gaps = response
@@ -140,9 +139,9 @@ async fn run(
     Ok(json!({
         "results": shown,
         "limitHit": is_cut,
-        "cloning": named(GapReason::RepositoryNotIndexed),
-        "missing": [],
-        "timedout": named(GapReason::ShardTimeout),
+        "cloning": cloning,
+        "missing": named(is_missing),
+        "timedout": timed_out,
         "resultCount": tally.matches(&response),
         "matchCount": tally.matches(&response),
         "elapsedMilliseconds": milliseconds(response.elapsed),

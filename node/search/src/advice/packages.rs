@@ -172,8 +172,8 @@ impl Advisor<'_> {
         if results.is_empty() && has(GapReason::ShardTimeout) {
             return None;
         }
-        let is_certain = outcome.archived.is_empty()
-            && outcome.skipped.iter().all(|gap| gap.reason.broad() == GapReason::FileNotIndexed);
+        let is_certain =
+            outcome.skipped.iter().all(|gap| gap.reason.broad() == GapReason::FileNotIndexed);
         let names = BTreeSet::from_iter(results.into_iter().flat_map(values));
         Some((Vec::from_iter(names), is_certain))
     }

@@ -186,7 +186,7 @@ impl<'a> Counter<'a> {
                 return Err(unsupported(NO_VALUES));
             }
             let tally = &mut pages.tally;
-            // Archived repositories make a count a lower bound, so their alert becomes a gap.
+            // Counts name archived repositories only in their gap.
             let alerts = outcome
                 .alerts
                 .into_iter()
@@ -198,13 +198,7 @@ impl<'a> Counter<'a> {
                     "the search stopped early; narrow the query",
                 ));
             }
-            outcome
-                .skipped
-                .into_iter()
-                .chain(
-                    outcome.caveats.into_iter().filter(|one| one.cause == Some(GapCause::Archived)),
-                )
-                .for_each(|gap| tally.skip(gap));
+            outcome.skipped.into_iter().for_each(|gap| tally.skip(gap));
             request = request.after(outcome.next);
             if request.cursor.is_none() {
                 return Ok(pages.tally);

@@ -31,6 +31,7 @@ use aeterna_index::search::{GapReason, SearchOutcome};
 pub(crate) use aeterna_node_api::pasted::shortened;
 use aeterna_node_api::pasted::{Certainty, PASTED_TEXT, PastedText};
 use aeterna_node_api::question::RELATED_INCOMPLETE;
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{
     LISTED_ITEMS, SearchAnswer, SearchNotice, SearchResult, Shards, Skipped,
 };
@@ -131,10 +132,10 @@ impl Search<'_> {
             alerts.push(notice.into());
         }
         if let Ok(stale) = self.stale_among(pasted.narrowed(&Qualifier::Type.with("repo"))) {
-            let noted = SearchOutcome::default().with_caveats(stale);
+            let noted = SearchOutcome::default().with_gaps(stale);
             alerts.extend(noted.alerts.into_iter().map(SearchNotice::from));
         }
-        let complete = skipped.is_empty();
+        let complete = Completeness::of(&skipped).is_complete();
         state.manager.count_search(&caller.tenant);
         self.count_usage(&related, &[]);
         state.metrics.search(started.elapsed(), &[]);

@@ -4,7 +4,7 @@ use std::hash::RandomState;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{GapReason, new_query};
+use aeterna_index::search::{GapCause, GapReason, new_query};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::problem::Problem;
@@ -244,6 +244,7 @@ impl Searches<'_> {
         self.is_final &= outcome.skipped.iter().all(|gap| {
             use GapReason::{FileNotIndexed, HistoryCut, MatchLimit, ShardTimeout};
             matches!(gap.reason, FileNotIndexed | HistoryCut | MatchLimit | ShardTimeout)
+                || gap.cause == Some(GapCause::Stale)
         });
         let mut found = Found { results, ..Found::default() };
         if let Some(facets) = outcome.facets {

@@ -58,7 +58,7 @@ impl CountedCode {
     /// Returns `None` for an estimate, which is no lower bound, and for a count that has ended early.
     pub(crate) fn new(query: Query, counts: FacetCounts) -> Option<Self> {
         let is_whole =
-            Completeness::decode(counts.complete, &counts.skipped) <= Completeness::Indexed;
+            Completeness::decode(counts.complete, &counts.skipped) != Completeness::Truncated;
         let applies = is_whole && !counts.estimated && Kind::of(&query) == Some(Kind::Code);
         applies.then_some(Self { query, counts })
     }

@@ -134,10 +134,7 @@ impl Notices {
         let is_broad = has_results && !query.names_repositories();
         // The heading of the results says that the text was taken as pasted.
         alerts.retain(|alert| PastedKind::of_notice(alert).is_none());
-        alerts.sort_by_key(|alert| {
-            let is_stale = Some(alert.code.as_str()) == GapCause::Stale.alert_code();
-            (!is_stale, alert.rewrite.is_none() && alert.position.is_none())
-        });
+        alerts.sort_by_key(|alert| alert.rewrite.is_none() && alert.position.is_none());
         let mut notes = Vec::new();
         for note in Note::all(&alerts, &gaps, NAMED) {
             let code = note.code.as_str();
@@ -146,6 +143,7 @@ impl Notices {
                     note.cause,
                     Some(
                         GapCause::Failed
+                            | GapCause::Archived
                             | GapCause::WithoutPullRequests
                             | GapCause::PullRequestsWithheld
                     )

@@ -212,7 +212,13 @@ impl GapCause {
         Gap { cause: Some(self), ..Gap::new(self.reason(), self.message()) }
     }
 
-    /// Returns the code of the alert for a caveat, which is a cause that leaves an answer complete.
+    /// Returns whether the cause leaves an answer complete. Indexing issues is optional, and `type:any` must not fail
+    /// for lack of them.
+    pub fn is_caveat(self) -> bool {
+        self == Self::WithoutIssues
+    }
+
+    /// Returns the code of the alert that also names the repositories.
     pub fn alert_code(self) -> Option<&'static str> {
         match self {
             Self::Archived => Some("archived"),

@@ -1,29 +1,34 @@
-//! Reports the gaps that leave an answer complete as alerts: archived and stale repositories, and those without issues.
+//! Enters gaps in an outcome, and derives the alerts on archived and stale repositories and on those without issues.
 
 use super::cause::GapCause;
 use super::gap::Gap;
 use crate::search::results::response::{Alert, SearchOutcome};
 
 impl SearchOutcome {
-    /// Adds caveats, and renews the alerts and the list of archived repositories that follow from them.
+    /// Adds gaps, and renews `complete` and the alerts that follow from all gaps.
     #[must_use]
-    pub fn with_caveats(mut self, caveats: impl IntoIterator<Item = Gap>) -> Self {
-        caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));
-        for caveat in &self.caveats {
-            let Some(alert) = alert(caveat) else { continue };
+    pub fn with_gaps(mut self, gaps: impl IntoIterator<Item = Gap>) -> Self {
+        for gap in gaps {
+            if gap.cause.is_some_and(GapCause::is_caveat) {
+                gap.merge_into(&mut self.caveats);
+            } else {
+                gap.merge_into(&mut self.skipped);
+            }
+        }
+        self.complete &= self.skipped.is_empty();
+        for alert in self.skipped.iter().chain(&self.caveats).filter_map(alert) {
             self.alerts.retain(|known| known.code != alert.code);
             self.alerts.push(alert);
-            if caveat.cause == Some(GapCause::Archived) {
-                self.archived = caveat.names().map(str::to_owned).collect();
-            }
         }
         self
     }
 }
 
-fn alert(caveat: &Gap) -> Option<Alert> {
-    let (cause, names) = (caveat.cause?, caveat.list());
-    let first = caveat.names().next()?;
+fn alert(gap: &Gap) -> Option<Alert> {
+    let cause = gap.cause?;
+    let code = cause.alert_code()?;
+    let names = gap.list();
+    let first = gap.names().next()?;
     let message = match cause {
         GapCause::Archived => format!(
             "archived repositories are not searched: {names}; `aeterna repo restore {first}` restores one"
@@ -31,7 +36,7 @@ fn alert(caveat: &Gap) -> Option<Alert> {
         GapCause::Stale => {
             format!("results may be out of date: {names}; `aeterna repo show {first}` says why")
         }
-        _ => format!("{}: {names}", caveat.message),
+        _ => format!("{}: {names}", gap.message),
     };
-    Some(Alert::new(cause.alert_code()?, message))
+    Some(Alert::new(code, message))
 }

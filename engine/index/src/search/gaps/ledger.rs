@@ -93,11 +93,10 @@ pub(crate) fn account<'a>(
     }
     let mut caveats = Vec::new();
     for (cause, names) in ledger.entries {
-        // `type:any` searches issues too, and must not fail for lack of them.
-        let is_required = running.request.require_complete && cause != GapCause::WithoutIssues;
-        match cause.alert_code().is_some() && !is_required {
-            true => caveats.push(gap_of(cause, &names)),
-            false => skipped.push(gap_of(cause, &names)),
+        if cause.is_caveat() {
+            caveats.push(gap_of(cause, &names));
+        } else {
+            skipped.push(gap_of(cause, &names));
         }
     }
     if running.query.pull_requests {

@@ -263,10 +263,9 @@ impl Pager {
             unlisted_languages: self.collector.unlisted_languages(),
             is_estimate: self.collector.is_estimate,
             results: mem::take(&mut self.matches),
-            complete: !stopped && skipped.is_empty(),
+            complete: !stopped,
             skipped,
             alerts: alerts.collect(),
-            archived: Vec::new(),
             caveats: Vec::new(),
             has_exact_repositories,
             content_elsewhere: content_elsewhere(segments),
@@ -281,7 +280,7 @@ impl Pager {
             parts: running.parts(),
             elapsed: steps.started.elapsed(),
         }
-        .with_caveats(caveats.iter().cloned())
+        .with_gaps(caveats.iter().cloned())
     }
 }
 

@@ -93,7 +93,7 @@ pub enum NotInIndex {
     Waiting,
     /// The last attempt to index it failed; another one will follow.
     Failed,
-    /// It is archived. An answer without it has an alert, and counts as complete unless the request requires that.
+    /// It is archived.
     Archived,
 }
 
@@ -416,8 +416,6 @@ pub struct SearchOutcome {
     pub skipped: Vec<Gap>,
     /// Hints about the query.
     pub alerts: Vec<Alert>,
-    /// Archived repositories that may have matches, the first few. An alert names them.
-    pub archived: Vec<String>,
     /// The gaps that leave the answer complete. Each has an alert.
     pub caveats: Vec<Gap>,
     /// Whether the counts by repository in `facets` are exact, even if other repositories are missing.
@@ -465,7 +463,6 @@ impl Default for SearchOutcome {
             complete: true,
             skipped: Vec::new(),
             alerts: Vec::new(),
-            archived: Vec::new(),
             caveats: Vec::new(),
             has_exact_repositories: false,
             content_elsewhere: 0,

@@ -10,7 +10,6 @@ use super::response::{
     STEPS, SearchOutcome, StepTime,
 };
 use crate::search::counting::folders::by_subfolder;
-use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::gaps::parts::{CoveredPart, uneven};
@@ -27,7 +26,7 @@ pub struct SourceSummary {
     pub complete: bool,
     /// Reasons why results may be missing.
     pub skipped: Vec<Gap>,
-    /// Hints about the query, except for the alert about archived repositories.
+    /// Hints about the query.
     pub alerts: Vec<Alert>,
     pub(crate) caveats: Vec<Gap>,
     pub(crate) has_exact_repositories: bool,
@@ -53,13 +52,11 @@ impl From<SearchOutcome> for SourceSummary {
     fn from(response: SearchOutcome) -> Self {
         let microseconds = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let steps = response.steps.iter();
-        let mut alerts = response.alerts;
-        alerts.retain(|alert| Some(alert.code.as_str()) != GapCause::Archived.alert_code());
         Self {
             counts: response.counts,
             complete: response.complete,
             skipped: response.skipped,
-            alerts,
+            alerts: response.alerts,
             caveats: response.caveats,
             has_exact_repositories: response.has_exact_repositories,
             content_elsewhere: response.content_elsewhere,
@@ -95,7 +92,7 @@ impl SourceSummary {
             elapsed,
             ..SearchOutcome::default()
         }
-        .with_caveats(self.caveats)
+        .with_gaps(self.caveats)
     }
 }
 
@@ -128,7 +125,9 @@ impl Together {
         self.sum.unlisted_languages.extend(summary.unlisted_languages);
         self.sum.is_estimate |= summary.is_estimate;
         self.sum.parts.extend(parts);
-        caveats.into_iter().for_each(|one| one.merge_into(&mut self.sum.caveats));
+        if !caveats.is_empty() {
+            self.sum = std::mem::take(&mut self.sum).with_gaps(caveats);
+        }
         self.has_inexact_repositories |= !summary.has_exact_repositories;
         self.sum.counts.matches.add(counts.matches);
         self.sum.counts.lines.add(counts.lines);
@@ -230,7 +229,6 @@ impl Together {
         let steps = STEPS.iter().zip(self.steps);
         let folders = Vec::from_iter(self.sum.folders.iter().map(|one| (&*one.value, one.count)));
         SearchOutcome {
-            complete: self.sum.complete && self.sum.skipped.is_empty(),
             alerts: alerts.chain(elsewhere).collect(),
             has_exact_repositories,
             facets: self.facets.and_then(AllFacets::listed),
@@ -242,7 +240,7 @@ impl Together {
             elapsed,
             ..self.sum
         }
-        .with_caveats([])
+        .with_gaps([])
     }
 }
 
