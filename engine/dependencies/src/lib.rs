@@ -1,9 +1,9 @@
 //! Reads package manifests and lock files, without building or downloading.
 //!
 //! A [`Question`] names a package and, optionally, some of its versions. The index finds the
-//! files that match [`path_pattern`] and [`Question::content_pattern`], and a [`Reader`] returns
+//! files that [`may_name_packages`] and match [`Question::content_pattern`], and a [`Reader`] returns
 //! their [entries](Entry) that answer the question. [`Question::mentions`] returns the other lines
-//! of build and configuration files that name the package.
+//! that name the package.
 //!
 //! ```
 //! use aeterna_dependencies::{Question, Reader, Version};
@@ -34,9 +34,9 @@ use std::ops::Range;
 
 use aeterna_named_enum::named_enum;
 
-pub use formats::declared;
-pub use mentions::{Mention, path_pattern};
-pub use paths::{context_pattern, kind};
+pub use formats::{declared, lists_indirect_modules};
+pub use mentions::{Mention, may_name_packages};
+pub use paths::{context_pattern, go_mod_beside, kind};
 pub use question::{InvalidQuestion, Question};
 pub use reader::{Files, Reader, entries};
 

@@ -92,15 +92,20 @@ pub fn kind(path: &str) -> Option<Kind> {
 
 /// A regular expression for the paths that have a [`kind`], or that [`Files`](crate::Files) may be asked for.
 pub fn context_pattern() -> String {
-    pattern_with(&[])
-}
-
-pub(crate) fn pattern_with(more: &[&str]) -> String {
     let globs = PATTERNS.iter().flat_map(|row| row.1).chain(&["gradle.properties", ".env"]);
     let source = |glob: &&str| {
         glob.replace('.', r"\.").replace('*', "[^/]*").replace("[^/]*[^/]*/", "(?s:.*/)?")
     };
-    format!("(?i)(?:^|/)(?:{})$", Vec::from_iter(globs.chain(more).map(source)).join("|"))
+    format!("(?i)(?:^|/)(?:{})$", Vec::from_iter(globs.map(source)).join("|"))
+}
+
+/// The path of the manifest that belongs to a `go.sum` or `go.work.sum`.
+pub fn go_mod_beside(path: &str) -> Option<String> {
+    match file_name(path) {
+        "go.sum" => join(folder(path), "go.mod"),
+        "go.work.sum" => join(folder(path), "go.work"),
+        _ => None,
+    }
 }
 
 /// Whether the last components of a path in lower case match a pattern. `FOLDER/**/NAME` matches at any depth.

@@ -10,6 +10,11 @@ pub(crate) use names::short_image;
 use crate::version::{Constraint, VersionSet, digest, pinned};
 use crate::{Ecosystem, Entry, Version};
 
+/// The tables whose dotted keys end with a package's name.
+const TABLES: [&str; 3] = ["dependencies.", "version.", "versions."];
+/// These follow a package's name in the variable for its version.
+const VARIABLE_ENDINGS: [&str; 6] = ["version", "_version", "-version", ".version", "_tag", "_ver"];
+
 /// A package, and optionally its ecosystem and a constraint on its version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
@@ -106,7 +111,7 @@ impl Question {
     }
 
     /// Whether the package may be of this ecosystem. `None` stands for those without a reader, such as RubyGems.
-    pub(crate) fn may_be_of(&self, ecosystem: Option<Ecosystem>) -> bool {
+    pub fn may_be_of(&self, ecosystem: Option<Ecosystem>) -> bool {
         match (self.ecosystem, ecosystem) {
             (Some(_), _) => self.ecosystem == ecosystem,
             (None, Some(ecosystem)) => syntax::has_form_of(&self.name, ecosystem),
@@ -178,9 +183,11 @@ impl Question {
                     let follows = gap > 0 && content[at + gap..].starts_with(word.as_bytes());
                     follows.then_some(at + gap + word.len())
                 })?;
-                let ends =
-                    content[end..].starts_with(b".git") || !extends(byte(end), byte(end + 1));
-                let starts = !extends(byte(start.wrapping_sub(1)), byte(start.wrapping_sub(2)));
+                let ends = !extends(byte(end), byte(end + 1))
+                    || content[end..].starts_with(b".git")
+                    || variable_ending(&content[end..]).is_some();
+                let starts = !extends(byte(start.wrapping_sub(1)), byte(start.wrapping_sub(2)))
+                    || TABLES.iter().any(|table| content[..start].ends_with(table.as_bytes()));
                 (starts && ends).then_some(start..end)
             })
         })
@@ -198,6 +205,19 @@ fn parse_constraint(text: &str) -> Result<Constraint, InvalidQuestion> {
             "`{text}` is not a version or range, such as `4.17.21`, `<4.17.23` or `>=2,<2.17.1`"
         ))),
     }
+}
+
+/// The length of the ending that makes a variable of the name before `rest`, as in `NGINX_VERSION`.
+pub(crate) fn variable_ending(rest: &[u8]) -> Option<usize> {
+    let is_ending = |ending: &&str| {
+        rest.split_at_checked(ending.len()).is_some_and(|(start, next)| {
+            start.eq_ignore_ascii_case(ending.as_bytes())
+                && next
+                    .first()
+                    .is_none_or(|byte| !byte.is_ascii_alphanumeric() && !is_separator(*byte))
+        })
+    };
+    VARIABLE_ENDINGS.into_iter().find(is_ending).map(str::len)
 }
 
 fn is_separator(byte: u8) -> bool {

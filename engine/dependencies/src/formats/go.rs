@@ -8,6 +8,8 @@ use crate::{Unread, tree};
 /// No directive that is read has more arguments than `a v1 => b v2`.
 const MAX_WORDS: usize = 8;
 const MAX_LINES: usize = 200_000;
+/// From Go 1.17 on, `go.mod` lists all modules of the build.
+const FIRST_COMPLETE_RELEASE: u32 = 17;
 
 struct Directive<'a, 'w> {
     verb: &'a str,
@@ -55,6 +57,16 @@ pub(super) fn module(text: &str) -> Option<&str> {
         module.is_none()
     });
     module
+}
+
+/// Whether a `go.mod` or `go.work` is of a release of Go for which the checksums beside it add no module.
+pub fn lists_indirect_modules(content: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(content);
+    let release = text.lines().find_map(|line| line.trim().strip_prefix("go 1."));
+    let number = release.and_then(|text| text.split(|c: char| !c.is_ascii_digit()).next());
+    number
+        .and_then(|text| text.parse::<u32>().ok())
+        .is_some_and(|one| one >= FIRST_COMPLETE_RELEASE)
 }
 
 pub(super) fn manifest(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {

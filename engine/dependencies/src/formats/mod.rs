@@ -12,6 +12,7 @@ mod python;
 mod workflow;
 mod yarn;
 
+pub use go::lists_indirect_modules;
 pub(crate) use yarn::is_member as is_yarn_member;
 
 use crate::listing::{Listed, Listing};

@@ -1,25 +1,27 @@
-//! The build and configuration files that are searched for a package's name.
+//! Decides which files are searched for a package's name: all but prose and the source of programs.
 
-use crate::Ecosystem::{self, Go, Maven, Npm, Python};
+use crate::Ecosystem::{self, Actions, Docker, Go, Maven, Npm, Python};
 use crate::paths::{self, Format};
 use crate::{Kind, Question};
 
 /// How readily a name in a file counts as a package.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
-    /// Unless it is a word of a sentence, since the file has little but packages. Their versions are unknown.
+    /// Unless it is a word of a sentence, since the file has little but packages.
     Opaque,
-    /// If the name is an item of a list, or as in a script.
+    /// If the name is an item of a list, or as in any other file.
     List,
     /// If the name has a version, or a command installs it.
-    Script,
+    Other,
+    /// In a manifest of another ecosystem: if a version is joined to the name, or a command installs it.
+    Foreign,
 }
 
 /// A style, the ecosystems to which it applies, and patterns for [`paths::matches`].
 type Row = (Style, &'static [Ecosystem], &'static [&'static str]);
 
-/// The first match for an ecosystem counts.
-const FILES: &[Row] = &[
+/// The files in which a name needs no version. The first match for an ecosystem counts.
+const PACKAGE_LISTS: &[Row] = &[
     (
         Style::Opaque,
         &[Npm],
@@ -53,7 +55,8 @@ const FILES: &[Row] = &[
 
 /// The manifests and lock files of the ecosystems that a question cannot name.
 const OTHER_ECOSYSTEMS: &[&[&str]] = &[
-    &["*.lock", "*.lock.json", "*.resolved", "*.freeze", "*.gemspec", "*.podspec", "*.rockspec"],
+    &["*.resolved", "*.gemspec", "*.podspec", "*.rockspec", "packages.lock.json"],
+    &["gemfile.lock", "podfile.lock", "composer.lock", "pubspec.lock", "mix.lock"],
     &[
         "gemfile",
         "gems.rb",
@@ -72,40 +75,80 @@ const OTHER_ECOSYSTEMS: &[&[&str]] = &[
         "directory.*.targets",
         "packages.config",
     ],
-    &["*.cabal", "stack.yaml", "mix.exs", "rebar.config", "project.toml", "manifest.toml"],
+    &["*.cabal", "stack.yaml", "mix.exs", "rebar.config"],
     &["composer.json", "vcpkg.json", "pubspec.yaml", "package.swift"],
 ];
 
-const SCRIPTS: &[&[&str]] = &[
-    &[
-        "*.yml",
-        "*.yaml",
-        "*.toml",
-        "*.ini",
-        "*.cfg",
-        "*.properties",
-        "*.mod",
-        "*.tf",
-        "*.nix",
-        "*.bazel",
-    ],
-    &["*.sh", "*.bash", "*.ps1", "*.bat", "*.cmd", "*.mk", "*.cmake", "cmakelists.txt"],
-    &["*makefile", "makefile.*", "justfile", "jenkinsfile*", "earthfile", "devcontainer.json"],
-];
+/// Lists of packages whose names do not tell their ecosystem.
+const UNKNOWN_LISTS: &[&str] =
+    &["*.lock", "*.lock.json", "*.freeze", "project.toml", "manifest.toml"];
+
+/// Extensions. Linguist's types do not serve: for it, Terraform is a programming language, and every `.txt` is prose.
+const SOURCE: &str = "asm c cc cjs clj cljs coffee cpp cs css cts cu cxx dart el erl ex exs f90 fs go groovy h hh hpp hs \
+    java jl js jsx kt less lua m map mjs ml mm mts php pl pm proto pxd py pyi pyx r rb rs s sass scala scss sql svelte \
+    svg swift ts tsx vb vue zig";
+const PROSE: &str =
+    "1 adoc asciidoc log markdown md mdx org po pod pot rdoc rst rtf tex texi textile";
+/// The first words in the names of documents that have no extension, or `.txt`.
+const DOCUMENTS: &str = "authors changelog changes contributing copying history licence license news notice readme release";
+
+/// The first words in the names of build scripts. Others end with `file`, as in `noxfile.py`.
+const BUILD_NAMES: &str = "bootstrap build dependencies deps dodo install make package project setup tasks versions xmake";
+const BUILD_FOLDERS: &str = "build-logic buildsrc ci dagger magefiles project scripts";
 
 /// The scripts and builds of a copied library are not run.
 const COPIES: &[&str] = &["vendor/**/*", "node_modules/**/*"];
 
-/// A regular expression for the paths of all files that may affect an answer.
-pub fn path_pattern() -> String {
-    let others = OTHER_ECOSYSTEMS.iter().chain(SCRIPTS).copied();
-    paths::pattern_with(&Vec::from_iter(FILES.iter().map(|row| row.2).chain(others)).concat())
+fn has_word(words: &str, word: &str) -> bool {
+    words.split(' ').any(|one| one == word)
+}
+
+/// Whether a path in lower case is that of prose, or of source that is no build script.
+fn is_prose_or_source(path: &str) -> bool {
+    let name = paths::file_name(path);
+    let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
+    let first_word = stem.split(['-', '_', '.']).next().unwrap_or(stem);
+    if matches!(extension, "" | "txt") {
+        return has_word(DOCUMENTS, first_word) && !path.contains("requirements");
+    }
+    if !has_word(SOURCE, extension) {
+        return has_word(PROSE, extension);
+    }
+    let is_of_build = |folder: &str| folder.starts_with('.') || has_word(BUILD_FOLDERS, folder);
+    let is_build_script = has_word(BUILD_NAMES, first_word)
+        || name.starts_with('.')
+        || stem.ends_with(".config")
+        || stem.ends_with("file") && stem != "file"
+        || paths::folder(path).split('/').any(is_of_build);
+    !is_build_script
+}
+
+fn is_of_other_ecosystem(path: &str) -> bool {
+    OTHER_ECOSYSTEMS.iter().any(|patterns| paths::matches(patterns, path))
+}
+
+/// Whether the file at `path` may have an entry or a mention of some package.
+pub fn may_name_packages(path: &str) -> bool {
+    let path = path.to_ascii_lowercase();
+    !is_prose_or_source(&path)
+        || Format::of(&path).is_some()
+        || is_of_other_ecosystem(&path)
+        || PACKAGE_LISTS.iter().any(|row| paths::matches(row.2, &path))
+}
+
+/// The ecosystem of a manifest that a reader knows. Workflows and Dockerfiles install the packages of all.
+pub(super) fn manifest_ecosystem(path: &str) -> Option<Ecosystem> {
+    match crate::kind(path)? {
+        Kind::Manifest(Actions | Docker) | Kind::Lock(_) => None,
+        Kind::Manifest(ecosystem) => Some(ecosystem),
+    }
 }
 
 impl Question {
     /// Whether the file at `path` is meant to list packages, and may have this one.
     pub fn may_be_in(&self, path: &str) -> bool {
-        self.may_have_entry_in(path) || self.styles(path).iter().any(|one| one.1 != Style::Script)
+        self.may_have_entry_in(path)
+            || self.styles(path).iter().any(|one| matches!(one.1, Style::Opaque | Style::List))
     }
 
     /// Whether the file at `path` has a reader that may find the package.
@@ -123,10 +166,12 @@ impl Question {
 
     /// The ecosystems in which a file may mention the package, each with the file's style.
     pub(super) fn styles(&self, path: &str) -> Vec<(Option<Ecosystem>, Style)> {
-        let (format, path) = (Format::of(path), path.to_ascii_lowercase());
-        let is_any = |lists: &[&[&str]]| lists.iter().any(|list| paths::matches(list, &path));
+        if self.is_partial() || !may_name_packages(path) {
+            return Vec::new();
+        }
+        let format = Format::of(path);
+        let path = path.to_ascii_lowercase();
         let mut rows: Vec<Row> = match format {
-            _ if self.is_partial() => return Vec::new(),
             // The readers of these leave no line unexplained.
             Some(format) if format == Format::GoMod || matches!(format.kind(), Kind::Lock(_)) => {
                 return Vec::new();
@@ -136,20 +181,32 @@ impl Question {
                 vec![(Style::List, &[Maven], &[])]
             }
             Some(_) => Vec::new(),
-            None => FILES.iter().filter(|row| paths::matches(row.2, &path)).copied().collect(),
+            None => {
+                PACKAGE_LISTS.iter().filter(|row| paths::matches(row.2, &path)).copied().collect()
+            }
         };
         let is_copy = paths::matches(COPIES, &path);
         rows.retain(|row| !is_copy || format.is_some() || row.0 == Style::Opaque);
-        let is_foreign = format.is_none() && rows.is_empty() && is_any(OTHER_ECOSYSTEMS);
-        let is_script =
-            (format.is_some() || rows.iter().any(|row| row.0 == Style::List) || is_any(SCRIPTS))
-                && !is_copy;
-        let style = |ecosystem| {
-            let own = rows.iter().find(|row| row.1.contains(&ecosystem)).map(|row| row.0);
-            Some((Some(ecosystem), own.or(is_script.then_some(Style::Script))?))
-        };
-        let all = Ecosystem::ALL.into_iter().filter_map(style);
-        let all = all.chain(is_foreign.then_some((None, Style::Opaque)));
-        all.filter(|one| self.may_be_of(one.0)).collect()
+        let is_unclaimed = format.is_none() && rows.is_empty();
+        let is_foreign = is_unclaimed && is_of_other_ecosystem(&path);
+        let is_opaque = rows.iter().any(|row| row.0 == Style::Opaque);
+        let owner = manifest_ecosystem(&path);
+        let mut styles = Vec::new();
+        for ecosystem in Ecosystem::ALL {
+            let style = match rows.iter().find(|row| row.1.contains(&ecosystem)) {
+                Some(row) => row.0,
+                None if is_copy => continue,
+                None if is_foreign || is_opaque || owner.is_some_and(|one| one != ecosystem) => {
+                    Style::Foreign
+                }
+                None => Style::Other,
+            };
+            styles.push((Some(ecosystem), style));
+        }
+        if is_foreign || is_unclaimed && paths::matches(UNKNOWN_LISTS, &path) {
+            styles.push((None, Style::Opaque));
+        }
+        styles.retain(|one| self.may_be_of(one.0));
+        styles
     }
 }

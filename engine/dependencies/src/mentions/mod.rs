@@ -1,20 +1,25 @@
 //! Finds the lines that name a package without being an entry.
 //!
-//! No reader knows every way to declare a dependency. So build and configuration files are also searched for the name,
-//! and an answer is incomplete unless an entry accounts for each such line. Many packages are named by English words,
-//! so the text around a name decides whether it is one of a package.
+//! No reader knows every way to declare a dependency. So in any file that is neither prose nor a program's source, the
+//! name with a version beside it or in the next lines is a mention. An answer is incomplete unless the question excludes
+//! that version, or an entry covers it. Many packages are named by English words, so a name without a version counts only
+//! in a list of packages, in a command that installs it, or as an image.
 
 mod files;
 mod place;
+mod stated;
+mod versions;
 
 use files::Style;
-pub use files::path_pattern;
+pub use files::may_name_packages;
 use place::Place;
+use stated::{Joint, Stated};
 
+use crate::question::variable_ending;
 use crate::{Ecosystem, Entry, Question, Version, declared};
 
 /// A file with more occurrences of a name is reported at the next one.
-const MAX_PLACES: usize = 4096;
+const MAX_PLACES: usize = 65_536;
 /// So is a file with more mentions that differ in their ecosystems or versions.
 const MAX_MENTIONS: usize = 16;
 
@@ -25,18 +30,146 @@ pub struct Mention {
     pub line: u32,
     /// The text around the name, without control characters and backquotes.
     pub text: String,
-    /// The ecosystems that the line may refer to, each with the version that it states.
-    readings: Vec<(Option<Ecosystem>, Option<Version>)>,
+    readings: Vec<Reading>,
+    /// Whether the version is joined to the name, as in `a@1.0`.
+    is_joined: bool,
+}
+
+/// An ecosystem that a line may refer to, with the version that the line then states.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Reading {
+    /// `None` stands for those without a reader.
+    ecosystem: Option<Ecosystem>,
+    version: Option<Version>,
 }
 
 impl Mention {
     /// Whether the line adds nothing to an entry of its repository: it states the same version, or none.
     pub fn is_covered_by(&self, entry: &Entry) -> bool {
-        self.readings.iter().any(|(ecosystem, stated)| {
-            let is_same =
-                |stated: &Version| *stated == entry.version && *stated != Version::Unknown;
-            *ecosystem == Some(entry.ecosystem) && stated.as_ref().is_none_or(is_same)
+        let is_same = |stated: &Version| match (stated, &entry.version) {
+            (Version::Exact(stated), Version::Exact(listed)) => {
+                stated.trim_start_matches('v').eq_ignore_ascii_case(listed.trim_start_matches('v'))
+            }
+            _ => *stated == entry.version && *stated != Version::Unknown,
+        };
+        self.readings.iter().any(|reading| {
+            reading.ecosystem == Some(entry.ecosystem)
+                && reading.version.as_ref().is_none_or(is_same)
         })
+    }
+}
+
+/// The ecosystem by whose rules a version is compared. Most of those without a reader have semantic versions.
+fn rules(ecosystem: Option<Ecosystem>) -> Ecosystem {
+    ecosystem.unwrap_or(Ecosystem::Go)
+}
+
+/// Judges the occurrences of a package's name in one file.
+struct Judge<'q> {
+    question: &'q Question,
+    styles: Vec<(Option<Ecosystem>, Style)>,
+    has_group: bool,
+    is_manifest: bool,
+}
+
+impl Judge<'_> {
+    /// Returns the readings of each mention at a place whose version may match.
+    fn read(&self, place: &Place<'_>, stated: Option<&Stated>) -> Vec<Vec<Reading>> {
+        let installer = place.installer();
+        let mut all =
+            stated.map_or_else(Vec::new, |stated| self.with_versions(place, stated, installer));
+        if all.is_empty() && variable_ending(place.rest_of_line().as_bytes()).is_none() {
+            let mut readings = self.without_version(place, installer);
+            if readings.is_empty() && stated.is_none() && !self.is_manifest {
+                readings = self.before_other_versions(place);
+            }
+            all.push(readings);
+        }
+        all.retain(|readings| !readings.is_empty() && self.may_match(readings));
+        let is_opaque = self.styles.iter().any(|one| one.1 == Style::Opaque);
+        if !all.is_empty() && !is_opaque && place.is_in_comment() {
+            all.clear();
+        }
+        all
+    }
+
+    fn with_versions(
+        &self,
+        place: &Place<'_>,
+        stated: &Stated,
+        installer: Option<Ecosystem>,
+    ) -> Vec<Vec<Reading>> {
+        let mut ecosystems = Vec::new();
+        for &(ecosystem, style) in &self.styles {
+            let applies = match installer {
+                Some(_) => ecosystem == installer,
+                None => stated.applies_to(ecosystem, style),
+            };
+            if applies
+                && place.names_package(self.question, ecosystem, stated.joint, self.has_group)
+            {
+                ecosystems.push(ecosystem);
+            }
+        }
+        if ecosystems.is_empty() {
+            return Vec::new();
+        }
+        let readings = |text: &String| {
+            // A command installs the newest version without `@latest` too.
+            let has_version = stated.joint != Some(Joint::At) || text != "latest";
+            let reading = |&ecosystem: &Option<Ecosystem>| Reading {
+                ecosystem,
+                version: has_version.then(|| versions::interpret(text, rules(ecosystem))),
+            };
+            Vec::from_iter(ecosystems.iter().map(reading))
+        };
+        stated.versions.iter().map(readings).collect()
+    }
+
+    fn without_version(&self, place: &Place<'_>, installer: Option<Ecosystem>) -> Vec<Reading> {
+        let mut readings = Vec::new();
+        for &(ecosystem, style) in &self.styles {
+            match ecosystem {
+                Some(one) if style != Style::Opaque => {
+                    if installer == ecosystem
+                        || place.is_package(self.question, one, style, self.has_group)
+                    {
+                        readings.push(Reading { ecosystem, version: place.implied_version(one) });
+                    }
+                }
+                _ if place.is_in_sentence() || !self.has_group => {}
+                _ => readings.push(Reading { ecosystem, version: Some(Version::Unknown) }),
+            }
+        }
+        readings
+    }
+
+    /// A matching version follows the name, but may belong to something else. So any entry covers the mention.
+    fn before_other_versions(&self, place: &Place<'_>) -> Vec<Reading> {
+        let following = place.following_versions();
+        let mut readings = Vec::new();
+        for &(ecosystem, style) in &self.styles {
+            let is_admitted = |text: &&str| {
+                self.question.admits(rules(ecosystem), &versions::interpret(text, rules(ecosystem)))
+            };
+            if style != Style::Foreign
+                && following.iter().any(is_admitted)
+                && place.names_package(self.question, ecosystem, None, self.has_group)
+            {
+                readings.push(Reading { ecosystem, version: None });
+            }
+        }
+        readings
+    }
+
+    /// Only the ecosystems in which the version is valid decide.
+    fn may_match(&self, readings: &[Reading]) -> bool {
+        let verdict = |reading: &Reading| {
+            let version =
+                reading.version.as_ref().filter(|version| **version != Version::Unknown)?;
+            Some(self.question.admits(rules(reading.ecosystem), version))
+        };
+        readings.iter().filter_map(verdict).max().unwrap_or(true)
     }
 }
 
@@ -45,53 +178,64 @@ impl Question {
     ///
     /// `entry_lines` are the lines of the file's entries for any version, in ascending order.
     pub fn mentions(&self, path: &str, content: &[u8], entry_lines: &[u32]) -> Vec<Mention> {
-        let styles = self.styles(path);
-        if styles.is_empty() {
+        let judge = Judge {
+            question: self,
+            styles: self.styles(path),
+            has_group: self.has_group_in(content),
+            is_manifest: files::manifest_ecosystem(path).is_some(),
+        };
+        if judge.styles.is_empty() {
             return Vec::new();
         }
-        let (lower, has_group) = (content.to_ascii_lowercase(), self.has_group_in(content));
-        let (mut found, mut line, mut passed) = (Vec::<Mention>::new(), 1, 0);
-        for (number, range) in self.whole_names(&lower).enumerate() {
-            line += memchr::memchr_iter(b'\n', &content[passed..range.start]).count();
+        let is_go_sum = crate::go_mod_beside(path).is_some();
+        let text =
+            str::from_utf8(content).map_or_else(|_| String::from_utf8_lossy(content), Into::into);
+        let lower = text.to_ascii_lowercase();
+        let mut found = Vec::<Mention>::new();
+        let mut line = 1;
+        let mut passed = 0;
+        for (number, range) in self.whole_names(lower.as_bytes()).enumerate() {
+            line += memchr::memchr_iter(b'\n', &lower.as_bytes()[passed..range.start]).count();
             passed = range.start;
             let line = u32::try_from(line).unwrap_or(u32::MAX);
             if entry_lines.binary_search(&line).is_ok() {
                 continue;
             }
-            let place = Place::new(content, range);
-            if number >= MAX_PLACES || found.len() == MAX_MENTIONS {
-                found.push(Mention { line, text: place.excerpt(), readings: Vec::new() });
+            let place = Place::new(&text, &lower, range);
+            if number >= MAX_PLACES || found.len() >= MAX_MENTIONS {
+                found.push(Mention {
+                    line,
+                    text: place.excerpt(),
+                    readings: Vec::new(),
+                    is_joined: true,
+                });
                 break;
             }
-            let read = |&(ecosystem, style): &(Option<Ecosystem>, Style)| match ecosystem {
-                Some(one) if style != Style::Opaque => {
-                    let stated = place.stated_version(one);
-                    let is_package =
-                        place.is_package(self, one, style, has_group, stated.is_some());
-                    let stated = stated.filter(|_| !place.is_latest(one));
-                    is_package.then(|| (ecosystem, stated.or_else(|| place.nearby_version(one))))
+            if is_go_sum && !self.is_module_with_code(&place) {
+                continue;
+            }
+            let stated = place.stated(judge.is_manifest);
+            let is_joined = stated.as_ref().is_some_and(|stated| stated.joint.is_some());
+            for readings in judge.read(&place, stated.as_ref()) {
+                if found.iter().all(|one| one.readings != readings || one.is_joined != is_joined) {
+                    found.push(Mention { line, text: place.excerpt(), readings, is_joined });
                 }
-                _ if place.is_in_sentence() => None,
-                _ => has_group.then_some((ecosystem, Some(Version::Unknown))),
-            };
-            let readings = Vec::from_iter(styles.iter().filter_map(read));
-            let may_match = readings.iter().all(|reading| match reading {
-                (Some(ecosystem), Some(version)) => self.admits(*ecosystem, version),
-                _ => true,
-            });
-            if may_match && !readings.is_empty() && found.iter().all(|one| one.readings != readings)
-            {
-                found.push(Mention { line, text: place.excerpt(), readings });
             }
         }
         // A manifest names its own package, beside its own version.
-        let own = (!found.is_empty()).then(|| declared(path, content)).flatten();
-        if own.is_some_and(|own| self.is_about(own.ecosystem, &own.package)) {
-            let has_version = |reading: &(_, Option<Version>)| {
-                reading.1.as_ref().is_some_and(|version| *version != Version::Unknown)
-            };
-            found.retain(|one| one.readings.is_empty() || one.readings.iter().any(has_version));
+        if !found.is_empty()
+            && let Some(own) = declared(path, content)
+            && self.is_about(own.ecosystem, &own.package)
+        {
+            found.retain(|one| one.is_joined);
         }
         found
+    }
+
+    /// Whether a line of `go.sum` is about the package. It also lists the versions of which Go reads only `go.mod`.
+    fn is_module_with_code(&self, place: &Place<'_>) -> bool {
+        let rest = place.rest_of_line();
+        let module = [place.start, place.name, rest.split(' ').next().unwrap_or(rest)].concat();
+        self.is_about(Ecosystem::Go, &module) && !rest.contains("/go.mod ")
     }
 }

@@ -39,6 +39,13 @@ fn a_name_that_no_reader_understands_is_a_mention() {
         ("pkg:docker/a@<2", "run.sh", "docker run --rm a:1.0.0 b"),
         ("o/a@<2", "templates/build.yml", "- uses: o/a@v1"),
         ("a", "gems.rb", "gem 'a'"),
+        ("a@<2", "pins/base.txt", "a==1.0"),
+        ("a@<2", ".env", "A_VERSION=1.0.0"),
+        ("a@<2", "values.yaml", "image:\n  repository: a\n  tag: '1.0'"),
+        ("o/a@<2", "main.tf", "b = {\n  source = \"o/a\"\n  version = \"~> 1.0\"\n}"),
+        ("a@<2", "tools.xml", "<tool id=\"a\" version=\"1.0\"/>"),
+        ("a@<2", "gulpfile.js", "run('a@1.0.0')"),
+        ("x.io/a@<2", "go.sum", "x.io/a v1.0.0 h1:A=\nx.io/a v0.9.0/go.mod h1:A="),
         ("a", "Directory.Build.targets", "<PackageReference Include=\"A\" />"),
     ] {
         assert_eq!(mentions(question, path, text).len(), 1, "{path}: {text}");
@@ -58,6 +65,9 @@ fn words_comments_and_other_packages_are_no_mentions() {
         ("a", "package.json", "{\"keywords\": [\"a\"], \"scripts\": {\"b\": \"npx b a\"}}"),
         ("a", "ci.yml", "# pip install a\na: a\nmail: a@example.org\nrun: pip install b && a"),
         ("a", "README.md", "pip install a"),
+        ("a", "src/main.js", "load('a@1.0.0')"),
+        ("a", "data.json", "{\"a\": 1.5, \"version\": \"1.0.0\"}"),
+        ("a@<2", "values.yaml", "- name: a\n  tag: 2.1.0\n- name: b\n  tag: 1.0.0"),
         ("a", "vendor/x/Makefile", "pip install a"),
         ("a@<2", "tox.ini", "deps = a>=2.1"),
         ("x.y:a@<2", "buildSrc/A.kt", "val a = \"x.y:a:2.0\"\nval b = \"x.z:a:1.0\""),

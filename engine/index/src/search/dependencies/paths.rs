@@ -1,26 +1,22 @@
-//! Selects build and configuration files by their paths.
+//! Selects the files that may name a package by their paths.
 
 use std::sync::LazyLock;
 
-use aeterna_dependencies::{context_pattern, path_pattern};
+use aeterna_dependencies::{context_pattern, may_name_packages};
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::bits::Bits;
 use crate::search::candidates::finder::Finder;
 
-fn compile(pattern: &str) -> Option<Regex> {
-    RegexBuilder::new(pattern).unicode(false).build().ok()
-}
-
 /// Returns whether a file can affect the answer to `type:dependency`.
 pub fn affects_dependencies(path: &[u8]) -> bool {
-    static PATHS: LazyLock<Option<Regex>> = LazyLock::new(|| compile(&path_pattern()));
-    PATHS.as_ref().is_none_or(|paths| paths.is_match(path))
+    may_name_packages(&String::from_utf8_lossy(path))
 }
 
 /// Returns whether a file can affect the results of `type:dependency`, and not only their completeness.
 pub fn decides_dependencies(path: &[u8]) -> bool {
-    static PATHS: LazyLock<Option<Regex>> = LazyLock::new(|| compile(&context_pattern()));
+    static PATHS: LazyLock<Option<Regex>> =
+        LazyLock::new(|| RegexBuilder::new(&context_pattern()).unicode(false).build().ok());
     PATHS.as_ref().is_none_or(|paths| paths.is_match(path))
 }
 

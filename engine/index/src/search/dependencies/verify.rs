@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aeterna_dependencies::{Entry, Kind, Version, kind};
+use aeterna_dependencies::{Entry, Kind, Version, go_mod_beside, kind, lists_indirect_modules};
 
 use super::{Found, Manifest};
 use crate::search::compile::query::Atom;
@@ -107,6 +107,22 @@ impl Verifier<'_> {
         Ok(read)
     }
 
+    /// Returns whether the Go manifest at `path` lists its indirect modules in every revision that has the document.
+    fn has_complete_module(
+        &self,
+        segment: u32,
+        document: u32,
+        path: &str,
+    ) -> Result<bool, Interrupted> {
+        for revision in self.segments[segment as usize].revisions_with(self.query, document) {
+            let Some(location) = revision.locate(path, &self.pace)? else { return Ok(false) };
+            if !lists_indirect_modules(&revision.read(location)?) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Returns `None` if the document does not have the name, or is of no concern to the package's ecosystem.
     fn parse_manifest(
         &mut self,
@@ -120,6 +136,11 @@ impl Verifier<'_> {
         let Some(package) = atom.package().filter(|one| one.question.may_be_named_in(&path)) else {
             return Ok(None);
         };
+        if let Some(manifest) = go_mod_beside(&path)
+            && self.has_complete_module(segment, document, &manifest)?
+        {
+            return Ok(None);
+        }
         let blob = view.documents.get(document).blob;
         // This reads only the units that may have the name.
         if self.content(number, segment, blob)?.count == 0 {
