@@ -62,12 +62,17 @@ pub(super) fn from_catalog(
 /// Cuts off the graph of the packages, which is nearly half of a file of version 9, if nothing follows it.
 fn without_snapshots(text: &str) -> &str {
     let is_nested = |line: &str| line.is_empty() || line.starts_with(' ');
-    let start = memchr::memmem::rfind(text.as_bytes(), b"\nsnapshots:\n");
-    start.filter(|at| text[at + 1..].lines().skip(1).all(is_nested)).map_or(text, |at| &text[..=at])
+    let start = memchr::memmem::rfind(text.as_bytes(), b"\nsnapshots:");
+    let is_last = |at: &usize| {
+        let mut lines = text[at + 1..].lines();
+        lines.next() == Some("snapshots:") && lines.all(is_nested)
+    };
+    start.filter(is_last).map_or(text, |at| &text[..=at])
 }
 
 pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
-    for root in tree::yaml(without_snapshots(text), out.pace)? {
+    let head = without_snapshots(text);
+    for root in tree::yaml(head, out.pace)? {
         if !root.has("lockfileVersion") {
             return Err(super::unknown_layout());
         }
@@ -98,6 +103,34 @@ pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
                 out.lock(name, at, Some(version), Some(true));
             }
         }
+    }
+    check_graph(text, head.len(), out)
+}
+
+/// Fails if the graph, which begins at `start`, has a version of a wanted package that the rest of the file lacks.
+fn check_graph(text: &str, start: usize, out: &Listing<'_>) -> Result<(), Unread> {
+    let graph = &text[start..];
+    let items = out.file.items.iter();
+    let listed: HashSet<_> =
+        items.map(|item| (item.package.as_str(), item.version.to_string())).collect();
+    for line in graph.lines() {
+        let mut words =
+            line.split_ascii_whitespace().map(|word| word.trim_matches(['\'', '"', ':']));
+        let Some(key) = words.next() else { continue };
+        let value = words.next().unwrap_or_default();
+        let (name, version) = split_key(key).unwrap_or_else(|| (key, without_peers(value)));
+        if out.wants(name)
+            && semver::Version::parse(version).is_ok()
+            && !listed.contains(&(name, version.to_owned()))
+        {
+            return Err(Unread::invalid_at("graph", text, tree::offset(text, line)));
+        }
+    }
+    if listed.is_empty() && out.concerns(graph) {
+        return match tree::yaml(graph, out.pace) {
+            Err(Unread::Damaged(_)) => Err(Unread::invalid_at("graph", text, start)),
+            parsed => parsed.map(drop),
+        };
     }
     Ok(())
 }

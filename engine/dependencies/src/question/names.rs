@@ -61,6 +61,15 @@ impl Question {
             Some((image, _)) => names.push(image.to_owned()),
             None => names.push(format!("{ANY_START}{}", self.name)),
         }
+        // Other spellings of a group and of a scope.
+        if let Some((owner, name)) = self.name.split_once('/').filter(|_| !self.is_unambiguous()) {
+            names.push(format!("{owner}:{name}"));
+            names.push(format!("@{owner}/{name}"));
+        } else if let Some((group, artifact)) =
+            self.name.rsplit_once('.').filter(|_| !self.is_unambiguous())
+        {
+            names.push(format!("{group}:{artifact}"));
+        }
         let all = names.iter().map(|name| self.with_name(name));
         all.filter(|text| Self::parse(text).is_ok()).collect()
     }

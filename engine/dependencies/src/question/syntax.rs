@@ -17,6 +17,9 @@ const OTHER_TYPES: [(&str, Ecosystem); 4] = [
 const DATABASES: [&str; 6] = ["CVE", "GO", "MAL", "OSV", "PYSEC", "RUSTSEC"];
 /// The names under which advisories list Go itself.
 const GO_ITSELF: [&str; 2] = ["stdlib", "toolchain"];
+/// The first parts of Maven's groups, which are reversed domains.
+const TOP_DOMAINS: [&str; 4] = ["com", "io", "net", "org"];
+const ARCHIVES: [&str; 4] = [".jar", ".tar.gz", ".tgz", ".whl"];
 
 fn ecosystem_of(kind: &str) -> Option<Ecosystem> {
     let mut all = Ecosystem::ALL.into_iter().map(|one| (one.name(), one)).chain(OTHER_TYPES);
@@ -35,6 +38,14 @@ pub(super) fn without_type(text: &str) -> Result<(Option<Ecosystem>, String), In
             "`pkg:{kind}` is none of the ecosystems {known}; leave it out to find the files that name the package"
         )));
     };
+    if let Some((_, subpath)) = rest.split_once('#')
+        && ecosystem == Ecosystem::Go
+        && !subpath.is_empty()
+    {
+        return Err(InvalidQuestion(format!(
+            "`#{subpath}` may be a module of its own; append it to the name, or leave it out for the module above it"
+        )));
+    }
     let mut pieces = rest.split(['?', '#']).next().unwrap_or(rest).split('%');
     let mut decoded = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
@@ -67,12 +78,36 @@ pub(super) fn check_name(name: &str, ecosystem: Option<Ecosystem>) -> Result<(),
         format!("is not a package name; write `pkg:{before}/{after}`")
     } else if is_tag && !has_port && ecosystem != Some(Ecosystem::Maven) {
         format!("seems to end with a version; write it after an `@`, as in `{before}@1.2`")
+    } else if after.contains('/') && !has_port || ARCHIVES.iter().any(|end| name.ends_with(end)) {
+        "is a file or an address; write NAME or NAME@VERSION, such as `lodash@<4.17.23`".to_owned()
+    } else if let Some(coordinates) = maven_coordinates(name).filter(|_| ecosystem.is_none()) {
+        format!("is not a package name; for Maven, write `{coordinates}`")
+    } else if let Some((stem, version)) = split_release(name).filter(|_| ecosystem.is_none()) {
+        format!("seems to end with a version; write it after an `@`, as in `{stem}@{version}`")
     } else if let Some(ecosystem) = ecosystem.filter(|one| !has_form_of(name, *one)) {
         format!("is not the name of a package in {}", ecosystem.name())
     } else {
         return Ok(());
     };
     Err(InvalidQuestion(format!("`{name}` {reason}")))
+}
+
+/// Returns `org.acme:core` for `org.acme/core` and `org/acme/core`. Hosts end with their top domain instead.
+fn maven_coordinates(name: &str) -> Option<String> {
+    let (group, artifact) = name.rsplit_once('/')?;
+    let (top, _) = group.split_once(['.', '/'])?;
+    let host = name.split('/').next()?;
+    let is_host = host.rsplit_once('.').is_some_and(|parts| TOP_DOMAINS.contains(&parts.1));
+    (TOP_DOMAINS.contains(&top) && !is_host)
+        .then(|| format!("{}:{artifact}", group.replace('/', ".")))
+}
+
+/// Splits `lodash-4.17.21`. Some names end with two numbers, as `jsp-2.1` does.
+fn split_release(name: &str) -> Option<(&str, &str)> {
+    let (stem, version) = name.rsplit_once(['-', '/'])?;
+    let numbers = Vec::from_iter(version.trim_start_matches('v').split('.'));
+    let is_release = numbers.len() >= 3 && numbers.iter().all(|part| part.parse::<u64>().is_ok());
+    is_release.then_some((stem, version))
 }
 
 /// Whether a package of the ecosystem can have this name.
@@ -101,9 +136,10 @@ pub(super) fn is_name(name: &str) -> bool {
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./~".contains(&byte))
     };
     name.len() <= MAX_NAME_BYTES
-        && !name.ends_with(['/', '.'])
+        && !name.ends_with('.')
+        && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
         && match (name.strip_prefix('@'), name.split_once(':')) {
-            (Some(scoped), _) => scoped.contains('/') && is_part(scoped),
+            (Some(scoped), _) => scoped.matches('/').count() == 1 && is_part(scoped),
             (None, Some((group, artifact))) => {
                 is_part(group) && is_part(artifact) && group != "pkg"
             }

@@ -76,6 +76,8 @@ fn the_graph_at_the_end_of_a_pnpm_lock_file_hides_no_package() {
     assert_eq!(answer(&[version, graph, packages]), "6 1.0.0 indirect");
     assert_eq!(answer(&[version, graph, "---\n", version, packages]), "8 1.0.0 indirect");
     assert_eq!(answer(&[version, packages, graph, "<<<<<<< HEAD\n"]), "unresolved merge conflict");
+    assert_eq!(answer(&[version, packages, graph, "  a@0.9.0: {"]), "invalid graph in line 7");
+    assert_eq!(answer(&[version, "snapshots:\n  b@1.0.0: {a"]), "invalid graph in line 2");
 
     // All packages precede a cut in the graph.
     let cut = [version, packages, "snapshots:\n  a@1.0.0: {"].concat();

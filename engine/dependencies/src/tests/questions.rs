@@ -33,10 +33,16 @@ fn a_mistaken_question_is_refused() {
     let images = "a:latest a:1.21-alpine o/a:stable";
     let advisories = "CVE-2099-12345 GHSA-abcd-efgh-2345 go-2099-0001 stdlib pkg:golang/toolchain";
     let versions = "a@ a@< a@latest a@1..2 a@>2,<1 a@1||";
-    for text in [names, images, advisories, versions].into_iter().flat_map(|all| all.split(' ')) {
+    let paths =
+        "org.a/b org/a/b https://x.io/a ./a @s/a/b a-1.2.3 a-1.0.jar pkg:golang/x.io/a@v1.0.0#b";
+    for text in
+        [names, images, advisories, versions, paths].into_iter().flat_map(|all| all.split(' '))
+    {
         assert!(Question::parse(text).is_err(), "{text}");
     }
-    for text in ["host:5000/a", "pkg:npm/toolchain", "go-1-a", "junit:junit"] {
+    for text in
+        ["host:5000/a", "pkg:npm/toolchain", "go-1-a", "junit:junit", "io.a.com/b", "jsp-2.1"]
+    {
         assert!(Question::parse(text).is_ok(), "{text}");
     }
 }
@@ -65,6 +71,7 @@ fn a_last_part_finds_modules_scopes_and_groups() {
     for (text, relatives, is_unambiguous) in [
         ("a@<2", "*/a@<2", false),
         ("x.io/a/b/c", "x.io/a/b x.io/a */x.io/a/b/c", false),
+        ("o/a", "*/o/a o:a @o/a", false),
         ("nginx:alpine", "nginx", false),
         ("x.y:a", "a", true),
         ("pkg:npm/a", "pkg:npm/*/a", true),

@@ -16,24 +16,24 @@ fn a_workflow_has_actions_and_images() {
     container: node:20
     services: {db: {image: 'postgres:16.2-alpine'}}
     steps:
-      - uses: Org/Tool@v4
+      - uses: Acme/Tool@v4
         with: {uses: not/this@v1, image: nor-this}
       - uses: ./local
       - uses: docker://alpine:3.19.1
       - run: |
           uses: not/this@v1
-      - uses: https://forge.example/org/tool/sub@main
+      - uses: https://forge.example/acme/tool/sub@main
   b:
     uses: org/shared/.github/workflows/b.yml@1.2.3";
     assert_eq!(
         listed(".github/workflows/a.yaml", text),
-        "3 node 20; 4 postgres 16.2-alpine; 6 org/tool v4; 9 alpine 3.19.1; \
-         12 org/tool/sub unknown; 14 org/shared/.github/workflows/b.yml 1.2.3"
+        "3 node 20; 4 postgres 16.2-alpine; 6 acme/tool v4; 9 alpine 3.19.1; \
+         12 acme/tool/sub unknown; 14 org/shared/.github/workflows/b.yml 1.2.3"
     );
     let files = [(".gitea/workflows/a.yml", text)];
-    assert_eq!(ask("org/tool", &files), "6 v4 direct; 12 unknown direct");
-    assert_eq!(ask("org/tool/sub", &files), "12 unknown direct");
-    assert_eq!(ask("org/too", &files), "");
+    assert_eq!(ask("acme/tool", &files), "6 v4 direct; 12 unknown direct");
+    assert_eq!(ask("acme/tool/sub", &files), "12 unknown direct");
+    assert_eq!(ask("acme/too", &files), "");
     assert_eq!(listed("a/action.yml", "runs: {steps: [uses: a/b@v1]}"), "1 a/b v1");
     assert_eq!(listed("action.yaml", "runs: {image: 'docker://a:1'}"), "1 a 1");
     assert_eq!(listed("action.yaml", "runs: {image: Dockerfile}"), "");
