@@ -364,7 +364,7 @@ fn left_out(response: &SearchOutcome, tally: &Tally, sent: u64) -> Vec<LeftOut> 
 
 /// Returns whether waiting does not help, unlike for a repository that Sourcegraph calls cloning.
 fn is_missing(gap: &Gap) -> bool {
-    matches!(gap.cause, Some(GapCause::Failed | GapCause::Archived))
+    matches!(gap.cause, Some(GapCause::Failed | GapCause::Archived | GapCause::NotAdded))
 }
 
 fn reason_of(gap: &Gap) -> &'static str {

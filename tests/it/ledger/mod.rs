@@ -1,5 +1,6 @@
 //! Tests that each selected repository is searched or accounted for, whatever its state and the type of the search.
 
+mod interfaces;
 mod rows;
 mod stale;
 

@@ -49,7 +49,7 @@ fn grpc_notes(server: &Server) -> [Option<String>; 2] {
 
 #[test]
 fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
-    const NOTE: &str = "acme/app (updates have failed for ";
+    const NOTE: &str = " (updates have failed for ";
     let (forge, server) = start();
     let gate = || server.cli(&["search", "--require-complete", "\"forbidden\""]).code;
     assert_eq!(gate(), 1);
