@@ -60,11 +60,12 @@ fn each_name_resolves_or_is_reported() {
     let empty = on_terminal(&server, "needle");
     assert!(empty.code == 1 && empty.stdout.contains("`aeterna repo add URL`"), "{empty:?}");
 
-    let shop: [(&str, &[u8]); 4] = [
+    let shop: [(&str, &[u8]); 5] = [
         ("a.go", b"needle\n"),
         ("Dockerfile", b"FROM scratch\nUSER nobody\n"),
         ("CODEOWNERS", b"* @a/payments\n"),
         ("package.json", br#"{"dependencies": {"lodash": "4.17.1"}}"#),
+        ("yarn.lock", b"# yarn lockfile v1\n"),
     ];
     let blog: [(&str, &[u8]); 2] = [("b.go", b"needle\n"), ("Dockerfile", b"FROM scratch\n")];
     let gits = [Git::with_files("shop", &shop), Git::with_files("blog", &blog)];

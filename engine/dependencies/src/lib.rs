@@ -35,7 +35,7 @@ use std::ops::Range;
 use aeterna_named_enum::named_enum;
 
 pub use formats::{declared, lists_indirect_modules};
-pub use mentions::{Mention, may_name_packages};
+pub use mentions::{INLINE_METADATA, Mention, may_name_packages};
 pub use paths::{context_pattern, go_mod_beside, kind};
 pub use question::{InvalidQuestion, Question};
 pub use reader::{Files, Reader, entries};
@@ -60,7 +60,8 @@ named_enum! {
         Docker = "docker",
     }
 
-    const ALL: [Self; 7];
+    /// All ecosystems that have a reader.
+    pub const ALL: [Self; 7];
     /// The name in results.
     pub fn name(self) -> &'static str;
 }

@@ -3,6 +3,7 @@
 
 mod filters;
 mod flags;
+mod indirect;
 mod offers;
 pub(crate) mod omitted;
 pub(crate) mod packages;

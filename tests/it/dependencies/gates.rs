@@ -8,6 +8,7 @@ use crate::mcp::Agent;
 const FOUND: i32 = 0;
 const CLEAR: i32 = 1;
 const FAILED: i32 = 2;
+const INDIRECT: &str = "indirect dependencies are not visible";
 
 fn add(server: &Server, name: &str, files: &[(&str, &str)]) -> Git {
     let files = Vec::from_iter(files.iter().map(|file| (file.0, file.1.as_bytes())));
@@ -50,11 +51,11 @@ fn a_line_that_names_the_package_needs_an_entry_that_covers_it() {
                 "Versions.kt (line 2: `val queue = \"org.acme:queue:3.1\"`)",
             ),
             ("org.acme:queue@<3", CLEAR, "no manifest or lock file lists"),
-            ("covered@<2", CLEAR, ""),
+            ("covered@<2", CLEAR, INDIRECT),
             ("covered@<2 -path:docs/", FAILED, "pip install covered"),
             ("pinned@<2", FAILED, "pinned==1.0"),
             ("alone@<2", FAILED, "owner/app:ci/Setup.SH (line 3"),
-            ("alone@<2 -path:ci/", CLEAR, ""),
+            ("alone@<2 -path:ci/", CLEAR, INDIRECT),
         ],
     );
     let query = "type:dependency alone@<2";
@@ -65,6 +66,36 @@ fn a_line_that_names_the_package_needs_an_entry_that_covers_it() {
     );
     let answer = Agent::over_http(&server, None).call("search", &json!({"query": query})).unwrap();
     assert!(answer.contains("pip install alone"), "{answer}");
+}
+
+#[test]
+fn a_name_with_a_version_is_a_mention_in_any_file_but_prose_and_source() {
+    let server = Server::start();
+    let files = [
+        ("deploy/stack.unknown", "- source: cache\n  release: 6.0.9\n"),
+        ("old/go.mod", "module a\ngo 1.16\n"),
+        ("old/go.sum", "x.io/old v0.3.0 h1:A=\n"),
+        ("new/go.mod", "module b\ngo 1.22\n"),
+        ("new/go.sum", "x.io/unused v0.3.0 h1:A=\n"),
+        (
+            "tool.py",
+            "# /// script\n# dependencies = ['inline==1.0']\n# ///\nprint('quoted==1.0')\n",
+        ),
+        ("README.md", "quoted==1.0\n"),
+    ];
+    let _git = add(&server, "app", &files);
+    let unlisted = "no manifest or lock file lists";
+    assert_gates(
+        &server,
+        &[
+            ("cache@<7", FAILED, "stack.unknown (line 1"),
+            ("cache@<6", CLEAR, unlisted),
+            ("x.io/old@<1", FAILED, "old/go.sum (line 1"),
+            ("x.io/unused@<1", CLEAR, unlisted),
+            ("inline@<2", FAILED, "tool.py (line 2"),
+            ("quoted@<2", CLEAR, unlisted),
+        ],
+    );
 }
 
 #[test]
@@ -84,8 +115,8 @@ fn an_ecosystem_keeps_namesakes_apart() {
     assert_gates(
         &server,
         &[
-            ("pkg:pypi/tally@<1", CLEAR, ""),
-            ("pkg:npm/tally@<5 -path:bun.lockb", CLEAR, ""),
+            ("pkg:pypi/tally@<1", CLEAR, INDIRECT),
+            ("pkg:npm/tally@<5 -path:bun.lockb", CLEAR, INDIRECT),
             ("pkg:npm/tally@<5", FAILED, "bun.lockb"),
             ("tally@<1 -path:bun.lockb", FAILED, "gem 'tally'"),
             ("pkg:pypi/tally", FOUND, "\ttally 1.0\n"),
@@ -136,10 +167,20 @@ fn the_words_of_an_advisory_work_or_fail_the_gate() {
 #[test]
 fn an_answer_counts_the_repositories_whose_indirect_dependencies_it_lacks() {
     let server = Server::start();
+    let web = r#"{"dependencies": {"tally": "2.0.0"}}"#;
     let script = ("build.gradle", "dependencies { api 'org.acme:starter:1.0' }\n");
     let _gits = [
         add(&server, "gradle", &[script]),
         add(&server, "locked", &[script, ("gradle.lockfile", "org.acme:starter:1.0=\n")]),
+        add(
+            &server,
+            "web",
+            &[
+                ("app/package.json", web),
+                ("app/yarn.lock", "# yarn lockfile v1\n"),
+                ("tools/package.json", web),
+            ],
+        ),
         add(&server, "maven", &[("pom.xml", "<project/>"), ("requirements.txt", "tally==1.0\n")]),
     ];
     let two = "indirect dependencies are not visible in 2 repositories, such as owner/gradle,";
@@ -152,7 +193,9 @@ fn an_answer_counts_the_repositories_whose_indirect_dependencies_it_lacks() {
             ("starter", FOUND, two),
             ("org.acme:starter@<1 repo:maven", CLEAR, "in 1 repository, owner/maven,"),
             ("org.acme:starter@<1 repo:locked", CLEAR, ""),
-            ("tally@<1", CLEAR, ""),
+            ("tally@<1", CLEAR, "owner/maven, which uses Python without a lock file"),
+            ("pkg:npm/tally@<1", CLEAR, "owner/web, which uses npm without a lock file"),
+            ("pkg:npm/tally@<1 -path:tools/", CLEAR, ""),
         ],
     );
 }

@@ -161,7 +161,14 @@ impl Question {
 
     /// Whether the file at `path` may have an entry or a mention of the package.
     pub fn may_be_named_in(&self, path: &str) -> bool {
-        self.may_have_entry_in(path) || !self.styles(path).is_empty()
+        self.may_have_entry_in(path)
+            || path.ends_with(".py") && self.may_be_in_inline_metadata()
+            || !self.styles(path).is_empty()
+    }
+
+    /// Whether a Python script may list the package after [`INLINE_METADATA`](super::INLINE_METADATA).
+    pub fn may_be_in_inline_metadata(&self) -> bool {
+        !self.is_partial() && self.may_be_of(Some(Python))
     }
 
     /// The ecosystems in which a file may mention the package, each with the file's style.

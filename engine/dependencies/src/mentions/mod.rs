@@ -10,6 +10,8 @@ mod place;
 mod stated;
 mod versions;
 
+use std::ops::Range;
+
 use files::Style;
 pub use files::may_name_packages;
 use place::Place;
@@ -18,6 +20,8 @@ use stated::{Joint, Stated};
 use crate::question::variable_ending;
 use crate::{Ecosystem, Entry, Question, Version, declared};
 
+/// Begins the comment in which a Python script lists its packages (PEP 723).
+pub const INLINE_METADATA: &str = "# /// script";
 /// A file with more occurrences of a name is reported at the next one.
 const MAX_PLACES: usize = 65_536;
 /// So is a file with more mentions that differ in their ecosystems or versions.
@@ -64,12 +68,19 @@ fn rules(ecosystem: Option<Ecosystem>) -> Ecosystem {
     ecosystem.unwrap_or(Ecosystem::Go)
 }
 
+fn inline_metadata(script: &str) -> Range<usize> {
+    let Some(start) = script.find(INLINE_METADATA) else { return 0..0 };
+    let length = script[start..].find("\n# ///").unwrap_or(0);
+    start..start + length
+}
+
 /// Judges the occurrences of a package's name in one file.
 struct Judge<'q> {
     question: &'q Question,
     styles: Vec<(Option<Ecosystem>, Style)>,
     has_group: bool,
     is_manifest: bool,
+    reads_comments: bool,
 }
 
 impl Judge<'_> {
@@ -86,8 +97,7 @@ impl Judge<'_> {
             all.push(readings);
         }
         all.retain(|readings| !readings.is_empty() && self.may_match(readings));
-        let is_opaque = self.styles.iter().any(|one| one.1 == Style::Opaque);
-        if !all.is_empty() && !is_opaque && place.is_in_comment() {
+        if !all.is_empty() && !self.reads_comments && place.is_in_comment() {
             all.clear();
         }
         all
@@ -178,19 +188,28 @@ impl Question {
     ///
     /// `entry_lines` are the lines of the file's entries for any version, in ascending order.
     pub fn mentions(&self, path: &str, content: &[u8], entry_lines: &[u32]) -> Vec<Mention> {
-        let judge = Judge {
+        let styles = self.styles(path);
+        let is_script = path.ends_with(".py") && self.may_be_in_inline_metadata();
+        if styles.is_empty() && !is_script {
+            return Vec::new();
+        }
+        let of_file = Judge {
             question: self,
-            styles: self.styles(path),
+            reads_comments: styles.iter().any(|one| one.1 == Style::Opaque),
+            styles,
             has_group: self.has_group_in(content),
             is_manifest: files::manifest_ecosystem(path).is_some(),
         };
-        if judge.styles.is_empty() {
-            return Vec::new();
-        }
+        let of_metadata = Judge {
+            styles: vec![(Some(Ecosystem::Python), Style::List)],
+            reads_comments: true,
+            ..of_file
+        };
         let is_go_sum = crate::go_mod_beside(path).is_some();
         let text =
             str::from_utf8(content).map_or_else(|_| String::from_utf8_lossy(content), Into::into);
         let lower = text.to_ascii_lowercase();
+        let metadata = if is_script { inline_metadata(&lower) } else { 0..0 };
         let mut found = Vec::<Mention>::new();
         let mut line = 1;
         let mut passed = 0;
@@ -198,7 +217,8 @@ impl Question {
             line += memchr::memchr_iter(b'\n', &lower.as_bytes()[passed..range.start]).count();
             passed = range.start;
             let line = u32::try_from(line).unwrap_or(u32::MAX);
-            if entry_lines.binary_search(&line).is_ok() {
+            let judge = if metadata.contains(&range.start) { &of_metadata } else { &of_file };
+            if judge.styles.is_empty() || entry_lines.binary_search(&line).is_ok() {
                 continue;
             }
             let place = Place::new(&text, &lower, range);

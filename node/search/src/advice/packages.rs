@@ -1,25 +1,24 @@
-//! Reports the blind spots of `type:dependency`: the packages that an unknown name may mean, and the indirect
-//! dependencies of Maven and Gradle.
+//! Reports the blind spots of `type:dependency`: the packages that an unknown name may mean, and
+//! [indirect dependencies](super::indirect).
 //!
 //! Whether a name is unknown depends on all shards, so the node that was asked decides it, by searches of the same caller.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use aeterna_dependencies::Question;
+use aeterna_dependencies::{Ecosystem, Question};
 use aeterna_index::search::{Gap, GapReason, Ranked, SearchFailure};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, Skipped};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Node, Scope};
-use aeterna_query::{Qualifier, Token, TokenKind, all_of, any_of, in_slashes, quoted};
+use aeterna_query::{Qualifier, Token, TokenKind, all_of, any_of, quoted};
 
 use super::unknown::{MAX_LOOKUPS, values};
 use super::{Advisor, is_empty, other_query};
 use crate::Search;
 use crate::named::{Place, names};
-use crate::related::alert;
 use crate::sink::{Inspected, Sink};
 
 /// Maximum number of files from which other names are taken.
@@ -28,8 +27,6 @@ const MAX_FILES: usize = 100;
 const MAX_OFFERED: usize = 5;
 /// Longer names get no other spellings, as each letter adds two words to a query.
 const MAX_RESPELLED_CHARS: usize = 24;
-/// Further repositories without a lock file are not counted.
-const MAX_COUNTED: usize = 1_000;
 /// Marks an entry of Maven in the JSON of a result.
 const MAVEN_ENTRY: &str = r#""ecosystem":"maven""#;
 const AMBIGUOUS: &str = "no package has exactly this name, but it may mean one with a matching version; ask for that, \
@@ -65,12 +62,18 @@ fn check(
         [AMBIGUOUS, UNCHECKED].map(|text| Gap::new(GapReason::ManifestUnread, text));
     let (tokens, mut lookups) =
         (typed.tokens(), 0..if is_empty { usize::MAX } else { MAX_LOOKUPS });
+    // Beside results, only Maven's blind spot is worth further searches, as it has no lock files at all.
+    let mut ecosystems = BTreeSet::new();
     for (node, place) in names(&typed) {
         let Node::Pattern(pattern) = node else { continue };
         let token = tokens.iter().find(|token| token.position.contains(&pattern.position.start));
         let Some(token) = token.filter(|_| pattern.scope == Scope::Dependency) else { continue };
         let Ok(question) = Question::parse(&token.value) else { continue };
         let is_asked = place != Place::Negated;
+        if is_empty && is_asked {
+            let possible = Ecosystem::ALL.into_iter().filter(|one| question.may_be_of(Some(*one)));
+            ecosystems.extend(possible.filter(|one| *one != Ecosystem::Maven));
+        }
         has_maven |= is_asked && question.is_of_maven() == Some(true);
         if !is_empty && place == Place::Required || lookups.next().is_none() {
             continue;
@@ -98,8 +101,9 @@ fn check(
         answer.alerts.extend(advisor.offer_alternatives(&tokens));
     }
     if has_maven {
-        answer.alerts.extend(advisor.without_lock_files());
+        ecosystems.insert(Ecosystem::Maven);
     }
+    answer.alerts.extend(ecosystems.into_iter().filter_map(|one| advisor.without_lock_files(one)));
     Ok(())
 }
 
@@ -130,7 +134,7 @@ impl Advisor<'_> {
         others.retain(|other| Question::parse(other).is_ok());
         let (mut offered, mut meant) = (self.packages(&others, None, MAX_FILES)?.0, Vec::new());
         if needs_meant && !offered.is_empty() && !question.is_unambiguous() {
-            meant = self.packages(&question.relatives(), Some(&self.scope()), MAX_FILES)?.0;
+            meant = self.packages(&question.relatives(), Some(&self.package_scope()), MAX_FILES)?.0;
         }
         if !meant.is_empty() {
             offered.clone_from(&meant);
@@ -179,7 +183,7 @@ impl Advisor<'_> {
     }
 
     /// Prints the filters of the typed query that select repositories, revisions and files.
-    fn scope(&self) -> String {
+    pub(super) fn package_scope(&self) -> String {
         let typed = self.typed();
         let sets = if typed.has(Qualifier::Set) { typed.repository_scope() } else { String::new() };
         all_of([sets, typed.required_file_filters()])
@@ -212,41 +216,6 @@ impl Advisor<'_> {
         let rewrite = self.if_found(Some(self.typed().with_term(place, &any)))?;
         let message = "no file has all of these packages, but some have one; join them with `OR`";
         Some(other_query(message, rewrite))
-    }
-
-    /// Counts the selected repositories that are built with Maven, or with Gradle and no lock file.
-    fn without_lock_files(&self) -> Option<SearchNotice> {
-        let having = |file: &str| -> Option<BTreeSet<String>> {
-            let path = Qualifier::Path.unquoted(&in_slashes(&format!("(^|/)({file})$")));
-            let terms = all_of([self.scope(), path, Qualifier::Select.with("repo")]);
-            let (results, _) = self.run(self.probe(self.typed().for_text(&terms), MAX_COUNTED))?;
-            Some(results.into_iter().map(|one| one.repository).collect())
-        };
-        let count = || -> Option<(BTreeSet<String>, bool)> {
-            let mut all = having(r"pom\.xml|build\.gradle(\.kts)?")?;
-            let is_cut = all.len() >= MAX_COUNTED;
-            let locked = having(r"gradle\.lockfile|dependency-locks/\w+\.lockfile")?;
-            if !locked.is_empty() {
-                all.retain(|name| !locked.contains(name));
-                all.extend(having(r"pom\.xml")?);
-            }
-            Some((all, is_cut))
-        };
-        let place = match count() {
-            Some((all, is_cut)) => match (all.first()?, all.len()) {
-                (only, 1) if !is_cut => format!("1 repository, {only}, which uses"),
-                (first, count) => {
-                    let bound = if is_cut { "at least " } else { "" };
-                    format!("{bound}{count} repositories, such as {first}, which use")
-                }
-            },
-            None => "repositories that use".to_owned(),
-        };
-        let message = format!(
-            "indirect dependencies are not visible in {place} Maven or Gradle without a lock file; `mvn dependency:tree` \
-             lists them, and `gradle dependencies --write-locks` writes a lock file to commit"
-        );
-        Some(alert("indirect-dependencies", message))
     }
 }
 

@@ -170,7 +170,9 @@ impl SegmentCandidates<'_> {
         read.deferred = Deferred::new(deferred);
         read.may.and(&finder.evaluate(&query.expr, false, filters, paths, &|at| texts[at].clone()));
         if query.dependencies {
+            let scripts = self.scripts_among(query, &read.may).await?;
             read.may = finder.manifests_among(&read.may).await;
+            read.may.or(&scripts);
         }
         if !read.may.is_empty() {
             let mut lookups = Vec::with_capacity(query.atoms.len());
