@@ -40,6 +40,7 @@ fn excluded_paths_are_in_no_search_and_return_when_the_rules_change() {
     for query in ["needle -path:data/", "needle path:vendor/", "needle lang:javascript"] {
         assert!(is_complete(query), "{query}");
     }
+    assert!(!is_complete("needle repo:has.path(data/)"));
     let gate = server.cli(&["search", "--require-complete", "absent"]);
     assert_eq!(gate.code, 2, "{gate:?}");
     succeeded(&server.cli(&["repo", "set", "owner/shop", "--exclude-path", "data/", "--wait"]));

@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome, new_query};
+use aeterna_index::search::{Gap, GapCause, GapReason, Ranked, SearchOutcome, new_query};
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{
@@ -136,6 +136,7 @@ impl Unknown {
     fn take_from(&mut self, page: SearchOutcome) -> Result<(), Problem> {
         for gap in page.skipped {
             match gap.reason.broad() {
+                _ if gap.cause == Some(GapCause::FilesIgnored) => self.gaps.push(gap),
                 GapReason::FileNotIndexed | GapReason::RevisionNotIndexed => {}
                 GapReason::RepositoryNotIndexed | GapReason::IndexStale => self.gaps.push(gap),
                 _ => {

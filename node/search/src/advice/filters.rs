@@ -144,7 +144,10 @@ impl Advisor<'_> {
             self.run(self.probe_everywhere(query, 1).with_share(SMALL_WINDOWS))?;
         let is_no_loss =
             |reason| matches!(reason, GapReason::FileNotIndexed | GapReason::RevisionNotIndexed);
-        let is_certain = outcome.skipped.iter().all(|one| is_no_loss(one.reason.broad()));
+        let is_certain = outcome
+            .skipped
+            .iter()
+            .all(|one| is_no_loss(one.reason.broad()) && one.cause != Some(GapCause::FilesIgnored));
         (is_certain || !results.is_empty()).then_some(!results.is_empty())
     }
 
