@@ -108,17 +108,17 @@ pub fn go_mod_beside(path: &str) -> Option<String> {
     }
 }
 
-/// Whether the last components of a path in lower case match a pattern. `FOLDER/**/NAME` matches at any depth.
+/// Whether the last components of a path in lower case match a pattern. `FOLDER/**/*` matches at any depth.
 pub(crate) fn matches(patterns: &[&str], path: &str) -> bool {
-    let last = path.as_bytes().last();
-    let may_match = |pattern: &&&str| pattern.ends_with('*') || pattern.as_bytes().last() == last;
-    patterns.iter().filter(may_match).any(|pattern| {
+    // Most patterns differ from a path in its last few bytes.
+    let has_same_end = |pattern: &&&str| {
+        let end = pattern.bytes().rev().take_while(|byte| *byte != b'*');
+        end.zip(path.bytes().rev()).all(|(wanted, found)| wanted == found)
+    };
+    patterns.iter().filter(has_same_end).any(|pattern| {
         let mut names = path.rsplit('/');
-        match pattern.split_once("/**/") {
-            Some((folder, file)) => {
-                names.next().is_some_and(|name| glob(file, name))
-                    && names.any(|name| name == folder)
-            }
+        match pattern.strip_suffix("/**/*") {
+            Some(folder) => names.skip(1).any(|name| name == folder),
             None => {
                 pattern.rsplit('/').all(|part| names.next().is_some_and(|name| glob(part, name)))
             }

@@ -10,10 +10,12 @@ pub(crate) use names::short_image;
 use crate::version::{Constraint, VersionSet, digest, pinned};
 use crate::{Ecosystem, Entry, Version};
 
-/// The tables whose dotted keys end with a package's name.
-const TABLES: [&str; 3] = ["dependencies.", "version.", "versions."];
+/// These precede a package's name in dotted keys, and in the packages of Linux distributions.
+const PREFIXES: [&str; 7] =
+    ["py-", "dependencies.", "version.", "versions.", "python-", "python_", "python3-"];
 /// These follow a package's name in the variable for its version.
-const VARIABLE_ENDINGS: [&str; 6] = ["version", "_version", "-version", ".version", "_tag", "_ver"];
+const VARIABLE_ENDINGS: [&str; 7] =
+    ["_image_tag", "version", "_version", "-version", ".version", "_tag", "_ver"];
 
 /// A package, and optionally its ecosystem and a constraint on its version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,11 +185,14 @@ impl Question {
                     let follows = gap > 0 && content[at + gap..].starts_with(word.as_bytes());
                     follows.then_some(at + gap + word.len())
                 })?;
+                let is_variable = variable_ending(&content[end..]).is_some();
                 let ends = !extends(byte(end), byte(end + 1))
                     || content[end..].starts_with(b".git")
-                    || variable_ending(&content[end..]).is_some();
+                    || content[end..].starts_with(b".js/")
+                    || is_variable;
                 let starts = !extends(byte(start.wrapping_sub(1)), byte(start.wrapping_sub(2)))
-                    || TABLES.iter().any(|table| content[..start].ends_with(table.as_bytes()));
+                    || is_variable && byte(start.wrapping_sub(1)) == b'_'
+                    || PREFIXES.iter().any(|one| content[..start].ends_with(one.as_bytes()));
                 (starts && ends).then_some(start..end)
             })
         })

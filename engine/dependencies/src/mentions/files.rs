@@ -84,23 +84,77 @@ const UNKNOWN_LISTS: &[&str] =
     &["*.lock", "*.lock.json", "*.freeze", "project.toml", "manifest.toml"];
 
 /// Extensions. Linguist's types do not serve: for it, Terraform is a programming language, and every `.txt` is prose.
-const SOURCE: &str = "asm c cc cjs clj cljs coffee cpp cs css cts cu cxx dart el erl ex exs f90 fs go groovy h hh hpp hs \
-    java jl js jsx kt less lua m map mjs ml mm mts php pl pm proto pxd py pyi pyx r rb rs s sass scala scss sql svelte \
-    svg swift ts tsx vb vue zig";
-const PROSE: &str =
-    "1 adoc asciidoc log markdown md mdx org po pod pot rdoc rst rtf tex texi textile";
+const SOURCE: &[&str] = &[
+    "asm", "c", "cc", "cjs", "clj", "cljs", "coffee", "cpp", "cs", "css", "cts", "cu", "cxx",
+    "dart", "el", "erl", "ex", "exs", "f90", "fs", "go", "groovy", "h", "hh", "hpp", "hs", "java",
+    "jl", "js", "jsx", "kt", "less", "lua", "m", "map", "mjs", "ml", "mm", "mts", "php", "pl",
+    "pm", "proto", "pxd", "py", "pyi", "pyx", "r", "rb", "rs", "s", "sass", "scala", "scss", "sql",
+    "svelte", "svg", "swift", "ts", "tsx", "vb", "vue", "zig",
+];
+const PROSE: &[&str] = &[
+    "1", "2", "3", "5", "6", "7", "8", "adoc", "asciidoc", "log", "markdown", "md", "mdx", "org",
+    "po", "pod", "pot", "rdoc", "rst", "rtf", "tex", "texi", "textile",
+];
 /// The first words in the names of documents that have no extension, or `.txt`.
-const DOCUMENTS: &str = "authors changelog changes contributing copying history licence license news notice readme release";
+const DOCUMENTS: &[&str] = &[
+    "authors",
+    "changelog",
+    "changes",
+    "contributing",
+    "copying",
+    "history",
+    "licence",
+    "license",
+    "news",
+    "notice",
+    "readme",
+    "release",
+];
 
 /// The first words in the names of build scripts. Others end with `file`, as in `noxfile.py`.
-const BUILD_NAMES: &str = "bootstrap build dependencies deps dodo install make package project setup tasks versions xmake";
-const BUILD_FOLDERS: &str = "build-logic buildsrc ci dagger magefiles project scripts";
+const BUILD_NAMES: &[&str] = &[
+    "bootstrap",
+    "build",
+    "dependencies",
+    "deps",
+    "dodo",
+    "install",
+    "make",
+    "package",
+    "project",
+    "setup",
+    "tasks",
+    "versions",
+    "xmake",
+];
+const BUILD_FOLDERS: &[&str] = &[
+    "build-logic",
+    "buildsrc",
+    "ci",
+    "dagger",
+    "formula",
+    "magefiles",
+    "project",
+    "recipes",
+    "scripts",
+];
 
 /// The scripts and builds of a copied library are not run.
 const COPIES: &[&str] = &["vendor/**/*", "node_modules/**/*"];
 
-fn has_word(words: &str, word: &str) -> bool {
-    words.split(' ').any(|one| one == word)
+/// Pictures, archives, keys and recorded output, which have no versions but many words by chance.
+const ASSETS: &[&str] = &[
+    "ai", "bin", "class", "crt", "der", "drawio", "gif", "gz", "ico", "jar", "jpeg", "jpg", "pdf",
+    "pem", "png", "stderr", "ttf", "webp", "whl", "woff", "woff2", "zip",
+];
+/// The folders with the input of tests. Only their scripts and YAML may be run.
+const FIXTURES: &[&str] = &["__fixtures__/**/*", "fixtures/**/*", "testdata/**/*"];
+
+/// Whether a path in lower case is that of a file whose text is only data for a program.
+fn is_asset(path: &str) -> bool {
+    let extension = path.rsplit_once('.').map_or("", |parts| parts.1);
+    ASSETS.contains(&extension)
+        || !matches!(extension, "sh" | "yaml" | "yml") && paths::matches(FIXTURES, path)
 }
 
 /// Whether a path in lower case is that of prose, or of source that is no build script.
@@ -109,15 +163,19 @@ fn is_prose_or_source(path: &str) -> bool {
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
     let first_word = stem.split(['-', '_', '.']).next().unwrap_or(stem);
     if matches!(extension, "" | "txt") {
-        return has_word(DOCUMENTS, first_word) && !path.contains("requirements");
+        return DOCUMENTS.contains(&first_word) && !path.contains("requirements");
     }
-    if !has_word(SOURCE, extension) {
-        return has_word(PROSE, extension);
+    if extension == "html" {
+        return paths::matches(&["docs/**/*"], path);
     }
-    let is_of_build = |folder: &str| folder.starts_with('.') || has_word(BUILD_FOLDERS, folder);
-    let is_build_script = has_word(BUILD_NAMES, first_word)
+    if !SOURCE.contains(&extension) {
+        return PROSE.contains(&extension);
+    }
+    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_FOLDERS.contains(&folder);
+    let is_build_script = BUILD_NAMES.contains(&first_word)
         || name.starts_with('.')
         || stem.ends_with(".config")
+        || paths::matches(&["config/*.rb"], path)
         || stem.ends_with("file") && stem != "file"
         || paths::folder(path).split('/').any(is_of_build);
     !is_build_script
@@ -130,7 +188,7 @@ fn is_of_other_ecosystem(path: &str) -> bool {
 /// Whether the file at `path` may have an entry or a mention of some package.
 pub fn may_name_packages(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
-    !is_prose_or_source(&path)
+    !(is_prose_or_source(&path) || is_asset(&path))
         || Format::of(&path).is_some()
         || is_of_other_ecosystem(&path)
         || PACKAGE_LISTS.iter().any(|row| paths::matches(row.2, &path))
@@ -159,11 +217,12 @@ impl Question {
         })
     }
 
-    /// Whether the file at `path` may have an entry or a mention of the package.
+    /// Whether a file that [`may_name_packages`], or a Python script, may have an entry or a mention of the package.
     pub fn may_be_named_in(&self, path: &str) -> bool {
-        self.may_have_entry_in(path)
-            || path.ends_with(".py") && self.may_be_in_inline_metadata()
-            || !self.styles(path).is_empty()
+        if Format::of(path).is_none() {
+            return !self.is_partial();
+        }
+        self.may_have_entry_in(path) || !self.styles(path).is_empty()
     }
 
     /// Whether a Python script may list the package after [`INLINE_METADATA`](super::INLINE_METADATA).

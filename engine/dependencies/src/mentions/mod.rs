@@ -148,6 +148,7 @@ impl Judge<'_> {
                     }
                 }
                 _ if place.is_in_sentence() || !self.has_group => {}
+                None if place.is_key_of_text() => {}
                 _ => readings.push(Reading { ecosystem, version: Some(Version::Unknown) }),
             }
         }
@@ -193,12 +194,13 @@ impl Question {
         if styles.is_empty() && !is_script {
             return Vec::new();
         }
+        let is_opaque = styles.iter().any(|one| one.1 == Style::Opaque);
         let of_file = Judge {
             question: self,
-            reads_comments: styles.iter().any(|one| one.1 == Style::Opaque),
+            reads_comments: is_opaque,
             styles,
             has_group: self.has_group_in(content),
-            is_manifest: files::manifest_ecosystem(path).is_some(),
+            is_manifest: is_opaque || files::manifest_ecosystem(path).is_some(),
         };
         let of_metadata = Judge {
             styles: vec![(Some(Ecosystem::Python), Style::List)],

@@ -89,6 +89,8 @@ impl<'t> Place<'t> {
     ) -> bool {
         match ecosystem {
             _ if self.has_scope() || self.is_exclusion() => false,
+            // Python's metadata also lists what only an extra needs.
+            _ if self.rest_of_line.contains("extra ==") => false,
             Some(Maven) if self.before().ends_with(':') => self.may_follow_group(question),
             Some(Maven) => {
                 has_group || joint == Some(Joint::Dash) && self.rest_of_line.contains(".jar")
@@ -111,6 +113,9 @@ impl<'t> Place<'t> {
         match ecosystem {
             Maven => style == Style::List && has_group && self.is_artifact(question),
             Docker => self.is_image(question),
+            Python => {
+                style == Style::List && self.is_item(ecosystem) && !self.is_other_python_word()
+            }
             _ => style == Style::List && self.is_item(ecosystem),
         }
     }
@@ -208,6 +213,7 @@ impl<'t> Place<'t> {
         let (before, after) = (self.before().trim(), self.after(ecosystem));
         if self.is_in_url() {
             // Other parts of the path are owners and folders.
+            let after = if self.name.contains('/') { after } else { self.rest_of_line };
             let is_last = !after.starts_with(|c| is_name_char(c) || c == '/');
             let has_code =
                 [".git", "/archive/", "/releases/"].iter().any(|end| after.starts_with(end));
@@ -221,6 +227,28 @@ impl<'t> Place<'t> {
             || after.starts_with(['"', '\'', ',', ';', '@', '#', '<', '>', ']'])
             || after.strip_prefix('=').is_some_and(starts_with_digit);
         starts && ends
+    }
+
+    /// Whether an item is an extra, a classifier, an imported module or the value of an unrelated variable.
+    fn is_other_python_word(&self) -> bool {
+        let before = self.before();
+        let bracket = before.rsplit_once('[').filter(|parts| !parts.1.contains(']'));
+        let is_in_extras = bracket.is_some_and(|parts| parts.0.ends_with(is_name_char))
+            || self
+                .above
+                .rsplit_once("extras =")
+                .is_some_and(|parts| !parts.1.contains(['=', '[', '{', '(']));
+        let is_value = before.strip_suffix(QUOTES).is_some_and(|key| key.trim_end().ends_with('='))
+            && !["requir", "dep", "install"].iter().any(|key| before.contains(key));
+        let next = self.below.trim_start().strip_prefix('.');
+        let is_code = next.is_some_and(|method| method.starts_with(char::is_alphabetic));
+        is_in_extras || is_value || is_code || before.contains(" :: ")
+    }
+
+    /// Whether the name is a key with a text as its value, as in `digest: b5:648a`.
+    pub(super) fn is_key_of_text(&self) -> bool {
+        let value = self.rest_of_line.strip_prefix(": ").unwrap_or_default();
+        value.starts_with(char::is_alphabetic) && value.contains(':') && !value.contains('/')
     }
 
     /// The text before the colon that precedes the name.
@@ -272,15 +300,17 @@ impl<'t> Place<'t> {
     }
 
     fn is_image(&self, question: &Question) -> bool {
+        if self.rest_of_line.starts_with(|c| is_name_char(c) || c == '/') {
+            return false;
+        }
         let key = self.command().next().unwrap_or_default();
         let has = |all: &[&str]| self.command().any(|word| all.contains(&word));
-        let is_run = has(&["docker", "podman"]) && has(&["run", "pull", "create"]);
+        let is_run = || has(&["docker", "podman"]) && has(&["run", "pull", "create"]);
         let has_tag = self.rest_of_line.starts_with([':', '@']);
-        let has_folder = self.prefix().ends_with('/') || self.name.contains('/');
+        let has_folder = self.before().ends_with('/') || self.name.contains('/');
         let is_image = key == "image"
-            || (key == "repository" || is_run) && has_folder && !self.is_in_url()
-            || has_tag && (is_run || key.ends_with("image") || self.prefix().contains("image="));
-        let is_whole = !self.rest_of_line.starts_with(|c| is_name_char(c) || c == '/');
-        is_image && is_whole && question.is_about(Docker, &self.image())
+            || has_folder && (key == "repository" || is_run()) && !self.is_in_url()
+            || has_tag && (key.ends_with("image") || self.prefix().contains("image=") || is_run());
+        is_image && question.is_about(Docker, &self.image())
     }
 }

@@ -59,20 +59,25 @@ fn is_comment(line: &str) -> bool {
 }
 
 impl Place<'_> {
-    /// `is_manifest` says whether the file describes a package, whose own version is near many names.
-    pub(super) fn stated(&self, is_manifest: bool) -> Option<Stated> {
+    /// `needs_key` says whether the file has so many other versions that only a key such as `version` tells this one.
+    pub(super) fn stated(&self, needs_key: bool) -> Option<Stated> {
         let after = self.after_package();
         let joint = self.joint(after);
         let mut found = self.beside(after, joint);
         if !found.is_empty() {
             return Some(Stated { joint, versions: found });
         }
-        if variable_ending(after.as_bytes()).is_some() {
-            return None;
-        }
-        found = self.in_line(after);
-        if found.is_empty() {
-            found = self.in_record(after, is_manifest);
+        if let Some(length) = variable_ending(after.as_bytes()) {
+            let end = &after[length..];
+            let begins_block = matches!(end.trim_start_matches(QUOTES).trim(), "{" | ":");
+            if begins_block {
+                found = self.in_record(end, needs_key);
+            }
+        } else {
+            found = self.in_line(after);
+            if found.is_empty() {
+                found = self.in_record(after, needs_key);
+            }
         }
         (!found.is_empty()).then_some(Stated { joint: None, versions: found })
     }
@@ -93,8 +98,13 @@ impl Place<'_> {
     fn after_package(&self) -> &str {
         let rest = self.rest_of_line();
         let rest = rest.strip_prefix(".git").unwrap_or(rest);
+        let rest = rest.strip_prefix(".js").unwrap_or(rest);
         if let Some(tag) = TAG_PATHS.iter().find_map(|path| rest.strip_prefix(path)) {
             return tag;
+        }
+        // RPM's `python3dist(a) = 1.0`.
+        if rest.starts_with(") = ") || rest.starts_with(") >= ") {
+            return &rest[1..];
         }
         if rest.starts_with('[') {
             return self.after(Python);
@@ -153,11 +163,21 @@ impl Place<'_> {
             && !after.starts_with(":/")
             && !after.starts_with("::");
         let found = versions::leading(after, is_expected);
-        // A branch.
-        if found.is_empty() && joint == Some(Joint::At) && self.name.contains('/') {
+        if found.is_empty() && is_expected && self.has_branch_or_tag(after, joint) {
             return vec![versions::UNKNOWN.to_owned()];
         }
         found
+    }
+
+    /// Whether a word takes the place of the version, as in `o/a@main` and `BASE=debian:buster`.
+    fn has_branch_or_tag(&self, after: &str, joint: Option<Joint>) -> bool {
+        if self.name.contains('/') {
+            return matches!(joint, Some(Joint::At | Joint::Colon));
+        }
+        let Some(tag) = after.strip_prefix(':') else { return false };
+        let key = self.before().trim_end_matches(QUOTES);
+        let is_value = key.ends_with('=') || key.ends_with("- ") || key.ends_with(": ");
+        is_value && tag.trim_end().trim_end_matches(QUOTES).chars().all(is_name_char)
     }
 
     /// The versions in the same object, element or command, as in `{name: a, version: 1.0}`.
@@ -174,16 +194,21 @@ impl Place<'_> {
         if !found.is_empty() {
             return found;
         }
+        let ends_sentence =
+            self.before().strip_suffix(' ').is_some_and(|text| text.ends_with(char::is_alphabetic));
+        if ends_sentence {
+            return Vec::new();
+        }
         versions::keyed(self.start.rsplit(['{', '[', '<', '&', '(']).next().unwrap_or_default())
     }
 
     /// The versions in the block that the name begins, or in the fields beside the one whose value it is.
-    fn in_record(&self, after: &str, is_manifest: bool) -> Vec<String> {
+    fn in_record(&self, after: &str, needs_key: bool) -> Vec<String> {
         let column = key_column(self.start);
         let end = after.split(" #").next().unwrap_or(after);
         let end = end.split("</").next().unwrap_or(end);
         if end.contains(char::is_alphanumeric) {
-            return Vec::new();
+            return self.in_continuation(after);
         }
         let is_of_path = |c: char| is_name_char(c) || "/:@${}".contains(c);
         let quoted_key = self.before().trim_end_matches(is_of_path);
@@ -191,6 +216,7 @@ impl Place<'_> {
         let following = |column: usize| {
             let lines =
                 self.below.lines().skip(1).take(NEARBY_LINES).filter(|line| !is_comment(line));
+            let lines = lines.filter(move |line| column == 0 || !line.trim().is_empty());
             lines.take_while(move |line| is_field(line) && indent(line) >= column)
         };
         let in_block = |column: usize| -> Vec<String> {
@@ -207,20 +233,40 @@ impl Place<'_> {
             // YAML need not indent a list.
             let is_list =
                 following(column).next().is_some_and(|line| line.trim_start().starts_with("- "));
-            return in_block(column + usize::from(!is_list));
+            let column = column + usize::from(!is_list);
+            let found = in_block(column);
+            if found.is_empty() && !needs_key {
+                return following(column).flat_map(versions::value).collect();
+            }
+            return found;
         }
         let is_value = key.ends_with([':', '=', '>'])
-            || quoted_key.ends_with(QUOTES) && key.chars().all(is_name_char);
+            || quoted_key.ends_with(QUOTES)
+                && key.trim_start_matches('(').chars().all(is_name_char);
         let is_name = key.contains("name") || key.contains("artifactid") || key.contains("image");
-        if !is_value || is_manifest && !is_name {
+        if !is_value || needs_key && !is_name {
             return Vec::new();
         }
         let fields = Vec::from_iter(following(column).chain(self.preceding_fields(column)));
         let found = Vec::from_iter(fields.iter().copied().flat_map(versions::keyed));
-        if !found.is_empty() || is_manifest {
+        if !found.is_empty() || needs_key {
             return found;
         }
         following(column).flat_map(versions::value).collect()
+    }
+
+    /// The versions in the further lines of a call or command that has the name as an argument.
+    fn in_continuation(&self, after: &str) -> Vec<String> {
+        let is_quoted = after.strip_prefix(QUOTES).is_some_and(|rest| rest.starts_with([',', ' ']));
+        let is_argument = is_quoted || after.starts_with(" -") && after.ends_with('\\');
+        if !is_argument || after.contains([']', '}']) {
+            return Vec::new();
+        }
+        let lines = self.below.lines().skip(1).take(NEARBY_LINES);
+        lines
+            .take_while(|line| indent(line) > key_column(self.start))
+            .flat_map(versions::keyed)
+            .collect()
     }
 
     fn preceding_fields(&self, column: usize) -> Vec<&str> {

@@ -9,7 +9,7 @@ use crate::version::pinned;
 pub(super) const UNKNOWN: &str = "?";
 pub(super) const OPERATORS: [char; 6] = ['<', '>', '=', '!', '~', '^'];
 /// The other characters between a name or key and its version.
-const PUNCTUATION: &str = " \t\"'`:@,([|%#/\\-_";
+const PUNCTUATION: &str = " \t\"'`:@,([|%#?*/\\-_";
 const MOVING_TAGS: [&str; 6] = ["latest", "next", "stable", "lts", "alpine", "slim"];
 /// These follow the version in the name of a file.
 const FILE_ENDINGS: [&str; 9] =
@@ -85,7 +85,7 @@ pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
             2 => !gap.starts_with('"') || gap[1..].contains(QUOTES) || gap.contains(OPERATORS),
             _ => true,
         };
-        if !is_version {
+        if !is_version || rest.starts_with('%') {
             return all;
         }
         // An interval, as in `[1.0,2.0)` or `1.0 - 2.0`.
@@ -120,7 +120,10 @@ pub(super) fn keyed(text: &str) -> Vec<String> {
         let last_word = key.rsplit(['-', '_', '.']).next().unwrap_or(key);
         let is_key = KEYS.contains(&last_word) || KEY_ENDINGS.iter().any(|one| key.ends_with(one));
         if is_key && !is_closing_tag && !OTHER_SUBJECTS.iter().any(|one| key.starts_with(one)) {
-            all.extend(leading(value, true));
+            // Settings such as `default_version: latest` are about something else.
+            let is_setting = last_word == "version" && key != last_word;
+            let is_kept = |text: &String| !is_setting || !MOVING_TAGS.contains(&text.as_str());
+            all.extend(leading(value, true).into_iter().filter(is_kept));
         }
     }
     all
