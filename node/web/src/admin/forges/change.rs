@@ -11,6 +11,7 @@ use super::form::ConnectForm;
 use super::{Connected, preview, save, token};
 use crate::draft::Draft;
 use crate::frame::Form;
+use crate::text;
 use crate::visitor::Visitor;
 
 /// The fields that an error can refer to.
