@@ -92,7 +92,7 @@ impl Cluster {
         own.push("listen=127.0.0.1:0".to_owned());
         own.push(format!("cluster.key_file={}", self.path.join(KEY_FILE).display()));
         let mut command = aeterna(arguments);
-        command.envs(self.environment.iter().cloned());
+        command.envs([super::NEVER_STALE]).envs(self.environment.iter().cloned());
         configure(&mut command, &self.data(node), own.iter().chain(&self.settings));
         command
     }

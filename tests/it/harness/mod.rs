@@ -59,6 +59,9 @@ pub(crate) fn aeterna(arguments: &[&str]) -> Command {
     command
 }
 
+/// Many tests delete a repository's folder once it is indexed. A poll would then make their answers incomplete at a random time.
+const NEVER_STALE: (&str, &str) = ("AETERNA_SEARCH_STALE_AFTER_SECONDS", "0");
+
 /// Removes the user's settings: variables and files in the home folder.
 fn isolate(command: &mut Command) {
     let ours = |name: &str| {

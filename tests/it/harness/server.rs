@@ -109,7 +109,9 @@ impl Server {
         let log = log.create(true).append(true).open(log_of(data)).unwrap();
         let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--data"]);
         command.arg(data).args(&options.arguments);
-        command.envs([SEARCH_TIMEOUT]).envs(options.environment.iter().cloned());
+        command
+            .envs([SEARCH_TIMEOUT, super::NEVER_STALE])
+            .envs(options.environment.iter().cloned());
         if let Some(folder) = &options.folder {
             command.current_dir(folder);
         }
