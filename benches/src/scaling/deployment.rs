@@ -27,7 +27,7 @@ use crate::turns::Target;
 const SHARDS: usize = 256;
 const DUMP: &str = "catalog.dump";
 const CLUSTER_SETTINGS: [&str; 4] = [
-    // These two keep shards in place while the nodes start one after another.
+    // These two keep shards in place while the nodes start.
     "rebalance.auto=false",
     "cluster.heartbeat_timeout_seconds=60",
     "cluster.concurrent_restores=32",
@@ -113,11 +113,15 @@ impl<'a> Deployment<'a> {
                 ]);
             }
             settings.extend_from_slice(&self.program.settings);
-            node.start(&Launch {
+            node.spawn(&Launch {
                 binary: &self.program.binary,
                 settings: &settings,
                 environment: &environment,
             })?;
+        }
+        // A node is not ready while the shards of the others are not searched.
+        for node in &mut self.nodes {
+            node.wait_until_ready()?;
         }
         Ok(())
     }

@@ -71,10 +71,19 @@ impl Node {
         &self.client
     }
 
-    /// Starts the process, and waits until it listens.
+    /// Starts the process, and waits until it is ready.
     pub fn start(&mut self, launch: &Launch) -> Result<()> {
+        self.spawn(launch)?;
+        self.wait_until_ready()
+    }
+
+    pub fn spawn(&mut self, launch: &Launch) -> Result<()> {
         fs::create_dir_all(&self.data)?;
         self.process.start(self.command(launch, &["serve"]).stdin(Stdio::null()))?;
+        Ok(())
+    }
+
+    pub fn wait_until_ready(&mut self) -> Result<()> {
         let is_over = || children::interrupted().is_some() || self.is_ready();
         if let Err(error) = self.process.wait_until(START_DEADLINE, is_over) {
             self.stop(DROP_DEADLINE)?;
