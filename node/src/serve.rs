@@ -272,9 +272,11 @@ async fn run_opened(
         None => (None, None),
     };
     let cache = Cache::open(&config, Arc::clone(&metrics));
-    let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+    let access =
+        Access::open(&config, Arc::clone(&manager), Arc::clone(&cache), cluster.clone()).await?;
     let mut tasks = manager.watched_tasks();
     tasks.spawn("policies", Arc::clone(&access).follow());
+    tasks.spawn("callers", Arc::clone(&access).prepare_for_outages());
     tasks.spawn("audit-expiry", Arc::clone(&access).expire_audit());
     tasks.spawn("grants", Arc::clone(&access).maintain_grants());
     tasks.spawn("credentials", identities::keep(Arc::clone(&manager)));

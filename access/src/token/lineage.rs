@@ -13,7 +13,7 @@ use crate::memberships::Memberships;
 /// Maximum number of tokens in a chain in which each was made with the one before.
 pub const MAX_LINEAGE: usize = 16;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The API token with which this one was created.
     pub made_with: Option<Uuid>,
@@ -36,7 +36,7 @@ pub enum Ownership {
 }
 
 /// A token and all tokens that it descends from.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Lineage {
     /// The token, with the earliest expiry and revocation of the chain.
     token: TokenRecord,

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_cluster_server::Transport;
+use aeterna_proto::credentials_client::CredentialsClient;
 use aeterna_proto::uploads_client::UploadsClient;
 use lru::LruCache;
 use parking_lot::{Mutex, RwLock};
@@ -182,6 +183,15 @@ impl Peers {
         address: &str,
     ) -> Result<UploadsClient<PeerChannel>, PeersError> {
         Ok(UploadsClient::new(self.signed_channel(name, address, ChannelKind::Control)?))
+    }
+
+    /// Returns a client that asks a node about tokens and sign-ins. It connects on first use.
+    pub fn credentials(
+        &self,
+        name: &NodeName,
+        address: &str,
+    ) -> Result<CredentialsClient<PeerChannel>, PeersError> {
+        Ok(CredentialsClient::new(self.signed_channel(name, address, ChannelKind::Control)?))
     }
 
     pub fn set_addresses(&self, addresses: BTreeMap<NodeName, String>) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_cluster_server::{Answer, Handler, Search, with_searches};
+use aeterna_proto::credentials_server::{self, Credentials, CredentialsServer};
 use aeterna_proto::node_server::{Node, NodeServer};
 use aeterna_proto::uploads_server::{self, Uploads, UploadsServer};
 use tokio_util::sync::CancellationToken;
@@ -12,21 +13,23 @@ use tonic::codegen::{BoxFuture, BoxStream, Service};
 
 use super::{Listener, MAX_DATA_BYTES, releases};
 
-/// Passes the calls that the listener's guard accepts to `node` or `uploads`. The future ends when `ended` is
+/// Passes the calls that the listener's guard accepts to their services. The future ends when `ended` is
 /// cancelled and all connections have closed.
 pub fn serve(
     node: impl Node,
     uploads: impl Uploads,
+    credentials: impl Credentials,
     listener: Listener,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
     let Handler(node) = handler_of(node);
     let uploads = UploadsServer::new(uploads);
+    let credentials = CredentialsServer::new(credentials);
     let route = move |request: Request<Body>| -> Answer {
-        if request.uri().path().split('/').nth(1) == Some(uploads_server::SERVICE_NAME) {
-            uploads.clone().call(request)
-        } else {
-            node(request)
+        match request.uri().path().split('/').nth(1) {
+            Some(uploads_server::SERVICE_NAME) => uploads.clone().call(request),
+            Some(credentials_server::SERVICE_NAME) => credentials.clone().call(request),
+            _ => node(request),
         }
     };
     run(Handler(Arc::new(route)), listener, ended)

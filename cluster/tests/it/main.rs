@@ -4,6 +4,6 @@ mod consensus;
 mod gossip;
 mod peers;
 mod placement;
+mod services;
 mod shard_map;
 mod supervisor;
-mod uploads;

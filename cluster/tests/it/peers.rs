@@ -34,7 +34,7 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Code, Request, Response, Status};
 use uuid::Uuid;
 
-use crate::uploads::NoUploads;
+use crate::services::Empty;
 
 const CLUSTER: Uuid = Uuid::from_u128(77);
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -202,7 +202,7 @@ impl Running {
             })
         } else {
             let listener = Listener { socket, peers, guard: Arc::clone(&guard), gate: None };
-            let served = serve(service, NoUploads, listener, stop.clone());
+            let served = serve(service, Empty, Empty, listener, stop.clone());
             tokio::spawn(async move { served.await.unwrap() })
         };
         Self { callee, guard, gossip, address, stop, task }

@@ -27,7 +27,7 @@
 //! let manager = RepoManager::open(ManagerConfig::new(&config.data)).await?;
 //! let metrics = Arc::new(Metrics::default());
 //! let cache = Cache::open(&config, Arc::clone(&metrics));
-//! let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+//! let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache), None).await?;
 //! let pages = FirstPages::new(manager, cache);
 //! let address = aeterna_node_api::DEFAULT_ADDRESS;
 //! let state = ServerState::new(access, pages, None, config, metrics, address, Stop::default());

@@ -28,7 +28,8 @@ pub(super) async fn open(config: Config) -> Arc<ServerState> {
     let manager = RepoManager::open(settings).await.unwrap();
     let metrics = Arc::new(Metrics::default());
     let cache = Cache::open(&config, Arc::clone(&metrics));
-    let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await.unwrap();
+    let access =
+        Access::open(&config, Arc::clone(&manager), Arc::clone(&cache), None).await.unwrap();
     let pages = FirstPages::new(manager, cache);
     let address = "127.0.0.1:8080".parse().unwrap();
     Arc::new(ServerState::new(access, pages, None, config, metrics, address, Stop::default()))
@@ -108,7 +109,7 @@ async fn policies_are_not_reloaded_after_a_stop() {
     let mut config = Config::default();
     config.proxy_user_header.0 = Some("User".to_owned());
     let cache = Cache::open(&config, Arc::clone(&state.metrics));
-    let access = Access::open(&config, Arc::clone(&state.manager), cache).await.unwrap();
+    let access = Access::open(&config, Arc::clone(&state.manager), cache, None).await.unwrap();
     state.manager.shutdown().await;
     access.follow().await;
 }

@@ -87,6 +87,7 @@ pub use forges::forge_repositories::{
 pub use forges::unsearched::UnsearchedEntry;
 pub use people::account_links::{AccountLink, ForgeReader, LinkSource, forge_name};
 pub use people::audit::{AuditPage, UnreadableRecord};
+pub use people::credentials::{CopyState, CredentialKey, CredentialRecords};
 pub use people::sign_ins::{PersonRecord, SignedOut};
 pub use people::tokens::TokenFilter;
 pub use permissions::open_repositories;
@@ -120,6 +121,7 @@ use self::database::postgres::Connections;
 use self::database::read_replicas::ReadReplicas;
 use self::database::rewinds::Rewinds;
 use self::database::{migrations, postgres_checks};
+use self::people::credentials::CredentialCopy;
 use self::permissions::readers::lists::ListPool;
 use self::repositories::memory::Memory;
 
@@ -151,6 +153,7 @@ pub struct Catalog {
     read_replicas: Option<Arc<ReadReplicas>>,
     recent_activity: Arc<RecentActivity>,
     memory: Arc<Memory>,
+    credentials: Arc<CredentialCopy>,
     rewinds: Arc<Rewinds>,
     max_events: u32,
     reader_lists: Arc<ListPool>,
@@ -205,6 +208,7 @@ impl Catalog {
             read_replicas,
             recent_activity,
             memory,
+            credentials: Arc::default(),
             rewinds,
             max_events,
             fence: None,

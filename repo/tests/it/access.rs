@@ -2,6 +2,7 @@
 //! the audit log, requests for repositories and sessions are in submodules.
 
 mod audit;
+mod copy;
 mod owners;
 mod requests;
 mod sessions;

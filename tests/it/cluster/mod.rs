@@ -1,5 +1,6 @@
 //! Tests of clusters on this machine: every node answers every request, and a killed node causes no loss.
 
+mod callers;
 mod database;
 mod database_slots;
 mod departures;

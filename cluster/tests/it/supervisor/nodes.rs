@@ -36,7 +36,7 @@ use tonic::{Request, Response, Status};
 use uuid::Uuid;
 
 use super::host::{FakeColdStorage, Host};
-use crate::uploads::NoUploads;
+use crate::services::Empty;
 
 pub(super) const CLUSTER: Uuid = Uuid::from_u128(0x5e1f);
 pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -224,7 +224,7 @@ impl Nodes {
         let guard = Guard::new(&peers_config).unwrap();
         let stop = CancellationToken::new();
         let listener = Listener { socket: listener, peers, guard, gate: None };
-        let served = serve(Service(answers), NoUploads, listener, stop.clone());
+        let served = serve(Service(answers), Empty, Empty, listener, stop.clone());
         tokio::spawn(async move { served.await.unwrap() });
         let facts = tokio::sync::watch::Sender::new(facts);
         let publishing = publish_facts(

@@ -10,7 +10,7 @@ use aeterna_access::Actor;
 use super::Access;
 use super::alert_owners::{AlertCredential, PermissionsUnavailable, StoredSignIn};
 use super::callers::Ended;
-use super::credential_cache::Freshness;
+use super::credentials::Freshness;
 
 const ENDED: &str = "the sign-in that set this destination has ended; set the destination again";
 const UNCONFIRMED: &str = "the account of the person who set this destination is not confirmed; that person must sign in again";

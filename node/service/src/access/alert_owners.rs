@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 
 use super::alert_destinations::Destinations;
 use super::callers::{Credential, Ended};
-use super::credential_cache::Freshness;
+use super::credentials::Freshness;
 use super::{Access, Control};
 
 const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired; \

@@ -5,18 +5,19 @@
 //! granted to the token itself.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use aeterna_access::audit::Digest;
 use aeterna_access::caller::VISITOR;
 use aeterna_access::oidc::{Identity, MissingClaims, Proxied};
-use aeterna_access::token::{Lineage, PresentedToken, TokenRecord};
+use aeterna_access::token::{PresentedToken, TokenRecord};
 use aeterna_access::{Actor, SignInMethod};
-use aeterna_repo::catalog::{Catalog, CatalogError, PersonRecord, TokenFilter};
+use aeterna_repo::catalog::{Catalog, CatalogError, CredentialKey, PersonRecord, TokenFilter};
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
-use super::credential_cache::{CredentialCache, Freshness};
+use super::credentials::{Credentials, Freshness, KnownCredential};
+use super::outage::Outage;
 use super::rechecks::{Trigger, Verdict};
 use super::{Access, Control};
 use crate::config::Config;
@@ -81,11 +82,8 @@ pub(super) enum Ended {
     ReservedName,
 }
 
-/// Recent answers of the catalog.
 pub(super) struct Callers {
-    tokens: CredentialCache<Uuid, Arc<KnownToken>>,
-    /// By tenant and principal.
-    people: CredentialCache<(String, String), Arc<PersonRecord>>,
+    pub(super) credentials: Credentials,
     /// How long a person's tokens and alerts work after their last sign-in; `None` is unlimited.
     pub(super) sign_in_lifetime: Option<Duration>,
     /// The same for a person without a grant, whose removal nothing would reveal.
@@ -105,25 +103,12 @@ impl From<Actor> for RecordedCaller {
     }
 }
 
-struct KnownToken {
-    lineage: Lineage,
-    /// The owner, if that is a person of the identity provider.
-    person: Option<Arc<PersonRecord>>,
-    is_use_noted: AtomicBool,
-}
-
 impl Callers {
-    pub(super) fn clear(&self) {
-        self.tokens.clear();
-        self.people.clear();
-    }
-
-    pub(super) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config, outage: Outage) -> Self {
         let days = u32::try_from(config.sign_in_days).ok().filter(|days| *days > 0);
         let hours = u32::try_from(config.unchecked_hours).unwrap_or(u32::MAX);
         Self {
-            tokens: CredentialCache::default(),
-            people: CredentialCache::default(),
+            credentials: Credentials::new(outage),
             sign_in_lifetime: days.map(|days| Duration::days(days.into())),
             unchecked_lifetime: Duration::hours(hours.into()),
         }
@@ -139,9 +124,8 @@ impl Callers {
         catalog: &Catalog,
         id: Uuid,
         freshness: Freshness,
-    ) -> Result<Option<Arc<KnownToken>>, CatalogError> {
-        let load = async { Ok(KnownToken::load(catalog, id).await?.map(Arc::new)) };
-        self.tokens.read(id, freshness, load).await
+    ) -> Result<Arc<KnownCredential>, CatalogError> {
+        self.credentials.read(catalog, CredentialKey::Token(id), freshness).await
     }
 
     pub(super) async fn person(
@@ -150,8 +134,8 @@ impl Callers {
         Actor { tenant, principal, .. }: &Actor,
         freshness: Freshness,
     ) -> Result<Option<Arc<PersonRecord>>, CatalogError> {
-        let load = async { Ok(Some(Arc::new(catalog.person_record(tenant, principal).await?))) };
-        self.people.read((tenant.clone(), principal.clone()), freshness, load).await
+        let key = CredentialKey::Person { tenant: tenant.clone(), principal: principal.clone() };
+        Ok(self.credentials.read(catalog, key, freshness).await?.person.clone())
     }
 
     /// Records a sign-in at the identity provider, unless one with newer claims is recorded.
@@ -170,36 +154,34 @@ pub(super) fn is_signed_out(person: &PersonRecord, signed_in_at: OffsetDateTime)
     person.signed_out_at.is_some_and(|at| signed_in_at <= at)
 }
 
-impl KnownToken {
-    async fn load(catalog: &Catalog, id: Uuid) -> Result<Option<Self>, CatalogError> {
-        let Some(lineage) = catalog.token_lineage(id).await? else { return Ok(None) };
-        let TokenRecord { tenant, principal, .. } = lineage.token();
-        let person = if lineage.is_of_person() {
-            Some(Arc::new(catalog.person_record(tenant, principal).await?))
-        } else {
-            None
-        };
-        Ok(Some(Self { lineage, person, is_use_noted: AtomicBool::new(false) }))
+/// Records a token's use in the background, at most once for each answer of the catalog.
+fn note_use(known: &KnownCredential, token: &TokenRecord, catalog: &Catalog, now: OffsetDateTime) {
+    if token.last_use_to_store(now).is_none()
+        || !catalog.is_available()
+        || known.is_use_noted.swap(true, Ordering::Relaxed)
+    {
+        return;
     }
-
-    /// Records the token's use in the background, at most once for each answer of the catalog.
-    fn note_use(&self, catalog: &Catalog, now: OffsetDateTime) {
-        let record = self.lineage.token();
-        if record.last_use_to_store(now).is_none()
-            || self.is_use_noted.swap(true, Ordering::Relaxed)
-        {
-            return;
+    let catalog = catalog.clone();
+    let token = token.clone();
+    tokio::spawn(async move {
+        if let Err(error) = catalog.note_token_use(&token, now).await {
+            tracing::debug!(%error, "cannot record the use of a token");
         }
-        let (catalog, record) = (catalog.clone(), record.clone());
-        tokio::spawn(async move {
-            if let Err(error) = catalog.note_token_use(&record, now).await {
-                tracing::debug!(%error, "cannot record the use of a token");
-            }
-        });
-    }
+    });
 }
 
 impl Access {
+    /// Keeps this node's copy of the tokens and sign-ins, which identifies callers during an outage of the database.
+    pub async fn prepare_for_outages(self: Arc<Self>) {
+        let Some(control) = &self.control else { return };
+        let catalog = self.manager.catalog();
+        tokio::select! {
+            () = catalog.keep_credentials() => {}
+            () = control.callers.credentials.outage.watch(catalog) => {}
+        }
+    }
+
     /// Returns the people whose last sign-in still counts, the newest first, and whether the limit left some out.
     pub async fn signed_in_callers(
         &self,
@@ -232,8 +214,8 @@ impl Access {
         tokens.truncate(limit as usize);
         let mut callers = Vec::new();
         for token in tokens {
-            let known = KnownToken::load(catalog, token.id).await?;
-            callers.extend(known.and_then(|known| control.caller_of_token(&known).ok()));
+            let known = catalog.credential(&CredentialKey::Token(token.id)).await?;
+            callers.extend(control.caller_of_token(&known.into()).ok());
         }
         Ok((callers, has_more))
     }
@@ -286,20 +268,20 @@ impl Control {
         freshness: Freshness,
     ) -> Result<Result<RecordedCaller, Ended>, CatalogError> {
         let callers = &self.callers;
-        let of_token = |known: &KnownToken| -> Result<RecordedCaller, Ended> {
+        let of_token = |known: &KnownCredential| -> Result<RecordedCaller, Ended> {
             Ok(RecordedCaller { caller: self.caller_of_token(known)?, owner: known.person.clone() })
         };
         let recorded = match credential {
             Credential::ApiToken(presented) => {
                 let known = callers.token(catalog, presented.id(), freshness).await?;
-                known.ok_or(Ended::Token).and_then(|known| {
+                known.token.as_ref().ok_or(Ended::Token).and_then(|lineage| {
                     let now = OffsetDateTime::now_utc();
-                    known.lineage.token().authenticate(presented, now).map_err(|error| {
+                    lineage.token().authenticate(presented, now).map_err(|error| {
                         tracing::info!(%error, "an API token is not valid");
                         Ended::Token
                     })?;
                     let recorded = of_token(&known)?;
-                    known.note_use(catalog, now);
+                    note_use(&known, lineage.token(), catalog, now);
                     Ok(recorded)
                 })
             }
@@ -313,7 +295,7 @@ impl Control {
             Credential::Stored { caller, administrator, since } => match caller.sign_in {
                 SignInMethod::Token(id) => {
                     let known = callers.token(catalog, id, freshness).await?;
-                    known.ok_or(Ended::Token).and_then(|known| of_token(&known))
+                    of_token(&known)
                 }
                 SignInMethod::AdministratorToken => {
                     let is_same = administrator.is_some() && administrator == self.administrator();
@@ -348,15 +330,7 @@ impl Control {
         freshness: Freshness,
     ) -> Result<Result<Actor, Ended>, CatalogError> {
         let own = (&identity.caller, identity.unknown());
-        let person = match self.callers.person(catalog, own.0, freshness).await {
-            Ok(person) => person,
-            Err(error) if self.check_known(own).is_err() => return Err(error),
-            // The signature proves the sign-in, so people can search during an outage of the catalog.
-            Err(error) => {
-                tracing::warn!(%error, "cannot look up or record a sign-in");
-                None
-            }
-        };
+        let person = self.callers.person(catalog, own.0, freshness).await?;
         let (Some(person), Some(provider)) = (person, &self.methods.provider) else {
             return Ok(self.check_known(own).map(|()| own.0.clone()));
         };
@@ -389,6 +363,7 @@ impl Control {
             .is_none_or(|last| issued_at > last || issued_at == last && !is_recorded);
         if is_news
             && !has_borrowed
+            && catalog.is_available()
             && let Err(error) = self.callers.record(catalog, (&caller, unknown), issued_at).await
         {
             tracing::warn!(%error, "cannot record a sign-in; the next request tries again");
@@ -435,10 +410,10 @@ impl Control {
         if stored.revoked_at.is_some() {
             return Ok((stored, false));
         }
-        let Some(known) = KnownToken::load(catalog, stored.id).await? else {
-            return Ok((stored, true));
-        };
-        let token = known.lineage.token().clone();
+        let records = catalog.credential(&CredentialKey::Token(stored.id)).await?;
+        let known = KnownCredential::from(records);
+        let Some(lineage) = &known.token else { return Ok((stored, true)) };
+        let token = lineage.token().clone();
         Ok(match self.caller_of_token(&known) {
             Ok(caller) => {
                 let current = caller.memberships();
@@ -450,8 +425,9 @@ impl Control {
         })
     }
 
-    fn caller_of_token(&self, known: &KnownToken) -> Result<Actor, Ended> {
-        if !known.lineage.token().is_valid(OffsetDateTime::now_utc()) {
+    fn caller_of_token(&self, known: &KnownCredential) -> Result<Actor, Ended> {
+        let lineage = known.token.as_ref().ok_or(Ended::Token)?;
+        if !lineage.token().is_valid(OffsetDateTime::now_utc()) {
             return Err(Ended::Token);
         }
         let mut owner = None;
@@ -462,7 +438,7 @@ impl Control {
             self.check_known((last, *unknown))?;
             owner = Some(last);
         }
-        known.lineage.actor(owner).ok_or(Ended::Inactive)
+        lineage.actor(owner).ok_or(Ended::Inactive)
     }
 
     fn caller_of_person(

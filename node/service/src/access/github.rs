@@ -17,7 +17,7 @@ use aeterna_access::token::Secret;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::OffsetDateTime;
 
-use super::credential_cache::Freshness;
+use super::credentials::Freshness;
 use super::grants::{GrantedTokens, Grants};
 use super::sessions::{SESSION_PREFIX, unavailable};
 use super::settings::{group_roles, read, words};

@@ -9,7 +9,7 @@ mod alert_destinations;
 mod alert_owners;
 mod arrivals;
 mod callers;
-mod credential_cache;
+mod credentials;
 mod documents;
 mod github;
 mod grants;
@@ -17,6 +17,7 @@ pub mod identities;
 mod limits;
 mod links;
 mod logins;
+mod outage;
 mod policies;
 mod policy_names;
 mod policy_sets;
@@ -36,10 +37,9 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::audit::{AuditEvent, Digest, Object};
+use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::networks::Networks;
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
-use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
@@ -57,7 +57,6 @@ use parking_lot::RwLock;
 use self::accounts::VisibleAccounts;
 pub use self::alert_owners::{Permission, PermissionsUnavailable};
 use self::callers::Callers;
-use self::credential_cache::CredentialCache;
 pub use self::github::GitHubFailure;
 pub(crate) use self::github::github_settings;
 use self::grants::Grants;
@@ -92,7 +91,7 @@ pub struct Access {
 
 struct Control {
     methods: SignInMethods,
-    policies: Policies,
+    policies: Arc<Policies>,
     readers: ForgeReaders,
     links: LinkOptions,
     visible: VisibleSets,
@@ -102,8 +101,6 @@ struct Control {
     visitors: Option<Visitors>,
     trusted_proxies: Networks,
     limits: Limits,
-    /// Sessions by the hash of their cookie, for outages of the catalog.
-    sessions: CredentialCache<Digest, (StoredSession, Option<StoredGrant>)>,
     grants: Grants,
     callers: Callers,
     /// Days to keep audit records; 0 keeps them forever.

@@ -292,8 +292,7 @@ impl Access {
         loop {
             let now = self.manager.catalog().rewinds();
             if std::mem::replace(&mut rewinds, now) != now {
-                control.sessions.clear();
-                control.callers.clear();
+                control.callers.credentials.forget_recent();
             }
             let policies = control.policies.now();
             if policies.fingerprint() != checked {

@@ -17,7 +17,7 @@ use time::OffsetDateTime;
 use url::{Url, form_urlencoded};
 
 use super::callers::{Credential, Ended, RECORD_EVERY, is_signed_out};
-use super::credential_cache::Freshness;
+use super::credentials::Freshness;
 use super::settings::claim_settings;
 use super::{Access, AccessError, Control};
 use crate::config::Config;
@@ -117,7 +117,8 @@ impl Access {
         })?;
         // A sign-in that is refused for missing groups is recorded too, so that the person's tokens lose those groups.
         let counts = matches!(current, Ok(_) | Err(Ended::UnknownClaim | Ended::JoinedGroups))
-            && !proxied.unknown.tenant;
+            && !proxied.unknown.tenant
+            && catalog.is_available();
         if counts && let Err(error) = self.record_proxied(control, &proxied).await {
             tracing::warn!(%error, "cannot record a sign-in or its links; a later request tries again");
         }
@@ -188,15 +189,7 @@ impl Control {
         freshness: Freshness,
     ) -> Result<Result<Actor, Ended>, CatalogError> {
         let own = (&proxied.caller, proxied.unknown);
-        let person = match self.callers.person(catalog, &proxied.caller, freshness).await {
-            Ok(person) => person,
-            Err(error) if self.check_known(own).is_err() => return Err(error),
-            // The proxy vouches for the person, so they can search during an outage of the catalog.
-            Err(error) => {
-                tracing::warn!(%error, "cannot look up a sign-in");
-                None
-            }
-        };
+        let person = self.callers.person(catalog, &proxied.caller, freshness).await?;
         // Plain headers do not say when the person signed in, so only the proxy can sign them out.
         if let (Some(person), Some(issued_at)) = (&person, proxied.issued_at)
             && is_signed_out(person, issued_at)

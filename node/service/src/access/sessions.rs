@@ -6,11 +6,11 @@ use aeterna_access::oidc::{Login, MissingClaims, issued_at};
 use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_access::token::Secret;
 use aeterna_access::{Actor, SignInMethod};
-use aeterna_repo::catalog::CatalogError;
+use aeterna_repo::catalog::{CatalogError, CredentialKey};
 use time::OffsetDateTime;
 
 use super::callers::{Credential, Ended};
-use super::credential_cache::Freshness;
+use super::credentials::Freshness;
 use super::grants::GrantedTokens;
 use super::rechecks::{Trigger, Verdict};
 use super::{Access, Control, SignInFailure};
@@ -109,13 +109,13 @@ impl Access {
         let cookie = cookie.ok_or(SignInFailure::Missing)?;
         let hash = StoredSession::hash(cookie);
         let catalog = self.manager.catalog();
-        let read =
-            control.sessions.read(hash, Freshness::Current, catalog.stored_session(hash)).await;
-        let (session, freshness) = match read {
+        let credentials = &control.callers.credentials;
+        let (session, freshness) = match catalog.stored_session(hash).await {
             Ok(session) => (session, Freshness::Recent),
             Err(error) => {
-                let kept = control.sessions.get_during_outage(&hash);
-                (Some(kept.ok_or_else(|| unavailable(&error))?), Freshness::Outage(error))
+                let known =
+                    credentials.read_in_outage(catalog, &CredentialKey::Session(hash)).await;
+                (known.ok_or_else(|| unavailable(&error))?.session, Freshness::Outage(error))
             }
         };
         let session = session.filter(|(session, _)| session.expires_at > OffsetDateTime::now_utc());
@@ -126,7 +126,6 @@ impl Access {
             }
             (None, Some(person)) if !matches!(freshness, Freshness::Outage(_)) => {
                 catalog.bind_session(hash, person).await.map_err(|error| unavailable(&error))?;
-                control.sessions.forget(&hash);
             }
             _ => {}
         }
@@ -146,11 +145,7 @@ impl Access {
     pub async fn end_session(&self, cookie: &str) -> Result<(), SignInFailure> {
         let hash = StoredSession::hash(cookie);
         let deleted = self.manager.catalog().delete_session(hash).await;
-        deleted.map_err(|error| unavailable(&error))?;
-        if let Some(control) = &self.control {
-            control.sessions.forget(&hash);
-        }
-        Ok(())
+        deleted.map_err(|error| unavailable(&error))
     }
 }
 
@@ -171,7 +166,6 @@ impl Control {
             (None, Some(copy)) => self.grants.adopt(cookie, session, copy).await?,
             (None, None) => return Ok(freshness),
         };
-        let id = grant.id;
         let verdict = if is_outage {
             Verdict::without_asking(&grant)
         } else {
@@ -180,10 +174,7 @@ impl Control {
         match verdict {
             Verdict::Unchanged => Ok(freshness),
             Verdict::Renewed => Ok(Freshness::Current),
-            Verdict::Refused => {
-                self.sessions.forget(&id);
-                Err(SignInFailure::Invalid)
-            }
+            Verdict::Refused => Err(SignInFailure::Invalid),
             Verdict::Unknown => Err(SignInFailure::Unavailable),
         }
     }

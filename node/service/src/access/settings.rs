@@ -13,10 +13,10 @@ use aeterna_repo::{Arrival, PermissionLoader, RepoManager};
 use super::accounts::VisibleAccounts;
 use super::administrator::AdministratorFile;
 use super::callers::Callers;
-use super::credential_cache::CredentialCache;
 use super::grants::Grants;
 use super::limits::Limits;
 use super::links::LinkOptions;
+use super::outage::Outage;
 use super::policies::{LoadError, Policies};
 use super::proxy::TrustedProxy;
 use super::readers::ForgeReaders;
@@ -24,6 +24,7 @@ use super::sign_in::SignInMethods;
 use super::visitors::Visitors;
 use super::{Access, Control};
 use crate::cache::Cache;
+use crate::cluster::Cluster;
 use crate::config::Config;
 
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +52,7 @@ impl Access {
         config: &Config,
         manager: Arc<RepoManager>,
         cache: Arc<Cache>,
+        cluster: Option<Arc<Cluster>>,
     ) -> Result<Arc<Self>, AccessError> {
         if !config.has_access_control() {
             manager.catalog().postpone_permissions().await.map_err(LoadError::from)?;
@@ -65,7 +67,7 @@ impl Access {
             proxy: TrustedProxy::open(config)?,
         };
         let path = config.policies.0.as_ref().map(PathBuf::from);
-        let policies = Policies::load(path, manager.catalog()).await?;
+        let policies = Arc::new(Policies::load(path, manager.catalog()).await?);
         for warning in policies.now().warnings() {
             tracing::warn!("policies: {warning}");
         }
@@ -97,6 +99,7 @@ impl Access {
             );
         }
         let in_force = policies.now();
+        let outage = Outage::new(cluster, Arc::clone(&policies));
         let control = Control {
             grants: Grants::new(Arc::clone(&manager), &methods),
             methods,
@@ -109,8 +112,7 @@ impl Access {
             visitors,
             trusted_proxies: config.trusted_proxies.clone(),
             limits: Limits::new(config),
-            sessions: CredentialCache::default(),
-            callers: Callers::new(config),
+            callers: Callers::new(config, outage),
             audit_days: config.audit_days,
         };
         let access = Self { manager, control: Some(control), confined: Default::default() };

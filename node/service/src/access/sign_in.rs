@@ -17,7 +17,8 @@ use uuid::Uuid;
 
 use super::administrator::AdministratorFile;
 use super::callers::{Credential, Ended, is_signed_out};
-use super::credential_cache::{CONFIRMED_FOR, Freshness};
+use super::credentials::Freshness;
+use super::outage::CONFIRMED_FOR;
 use super::proxy::TrustedProxy;
 use super::sessions::SESSION_PREFIX;
 use super::{Access, Control};

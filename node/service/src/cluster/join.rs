@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::busy::Busy;
+use super::credentials::CredentialsService;
 use super::disk_owner::DiskOwner;
 use super::facts::holdings;
 use super::hedging::Hedging;
@@ -254,7 +255,8 @@ impl Cluster {
             gate,
         };
         let uploads = UploadsService(Arc::clone(&self.manager));
-        let served = peers::serve(service, uploads, listener, ended);
+        let credentials = CredentialsService(Arc::clone(&self.manager));
+        let served = peers::serve(service, uploads, credentials, listener, ended);
         tokio::spawn(async move {
             if let Err(error) = served.await {
                 tracing::error!(%error, "calls of other nodes cannot be answered any more; the node stops");

@@ -8,6 +8,7 @@ mod busy;
 mod certificates;
 mod changes;
 mod clock;
+pub(crate) mod credentials;
 mod disk_owner;
 mod disk_probe;
 mod error;

@@ -36,6 +36,7 @@ sqlx_row! {
     pub struct Activity {
         policy_version: i64,
         credential_changes: i64,
+        caller_stamp: i64,
         connections: i64,
         version_sum: i64,
         outdated: i64,
@@ -60,6 +61,7 @@ macro_rules! activity {
             "SELECT readers.*, \
              (SELECT COALESCE(MAX(version), 0) FROM codesearch_policies) AS policy_version, \
              (SELECT COALESCE(MAX(changes), 0) FROM codesearch_credential_changes) AS credential_changes, \
+             COALESCE((SELECT stamp FROM codesearch_caller_changes ORDER BY number DESC LIMIT 1), 0) AS caller_stamp, \
              (SELECT id FROM codesearch_repositories ORDER BY id DESC LIMIT 1) AS newest, \
              EXISTS (SELECT 1 FROM codesearch_alert_deliveries WHERE next_attempt_at <= $1) AS has_deliveries, \
              EXISTS (SELECT 1 FROM codesearch_pushes) AS has_pushes, \
@@ -79,6 +81,11 @@ impl Activity {
     /// Equals [`Catalog::newest_policy_version`].
     pub fn policy_version(&self) -> u64 {
         u64::try_from(self.policy_version).unwrap_or(0)
+    }
+
+    /// Returns the [stamp](crate::CopyState::stamp) of the last change of tokens, sessions and sign-ins.
+    pub fn caller_stamp(&self) -> i64 {
+        self.caller_stamp
     }
 
     /// Equals [`Catalog::readers_version`].
@@ -134,11 +141,17 @@ impl Catalog {
     }
 
     async fn recent_activity(&self) -> Option<Activity> {
+        self.recent_activity_at().await.map(|(_, activity)| activity)
+    }
+
+    /// Returns the activity of a moment ago, and the time at which it was asked for; `None` after a failure.
+    pub(crate) async fn recent_activity_at(&self) -> Option<(Instant, Activity)> {
         let mut recent = self.recent_activity.0.lock().await;
-        match *recent {
-            Some((asked, activity)) if asked.elapsed() < MAX_AGE => activity,
-            _ => recent.insert((Instant::now(), self.read_activity().await.ok())).1,
-        }
+        let (asked, activity) = match *recent {
+            Some((asked, activity)) if asked.elapsed() < MAX_AGE => (asked, activity),
+            _ => *recent.insert((Instant::now(), self.read_activity().await.ok())),
+        };
+        Some((asked, activity?))
     }
 
     /// Waits for `interval`, and again until there may be such work.

@@ -105,6 +105,12 @@ migrations! {
     "20270115000050_hidden_and_excluded",
     "20270116000024_new_on_forge",
     "20270116000070_known_gaps",
+    "20270117000001_caller_changes",
+    "20270117000002_changes_of_tokens",
+    "20270117000003_changes_of_sessions",
+    "20270117000004_changes_of_people",
+    "20270117000005_changes_of_sign_outs",
+    "20270117000006_changes_of_sign_in_grants",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

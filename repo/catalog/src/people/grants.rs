@@ -34,7 +34,8 @@ impl Catalog {
             &now(),
             &millis(held_until),
         ];
-        self.execute("storing a grant", sql, values).await.map(drop)
+        self.execute("storing a grant", sql, values).await?;
+        self.update_credential_copy().await
     }
 
     pub async fn grant(&self, id: Digest) -> Result<Option<StoredGrant>, CatalogError> {
@@ -104,7 +105,8 @@ impl Catalog {
             };
             tx.execute(action, sql, person).await?;
         }
-        tx.commit().await
+        tx.commit().await?;
+        self.update_credential_copy().await
     }
 
     /// Deletes the grants whose sign-in is over, except the newest of each person who has signed in within `lifetime`.

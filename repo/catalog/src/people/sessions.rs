@@ -20,7 +20,7 @@ pub(crate) fn proxied_end(tenant: &str, principal: &str) -> String {
     format!(r#","proxied":{}}}"#, json(&[tenant, principal]))
 }
 
-fn parse_session(text: &str) -> Result<StoredSession, CatalogError> {
+pub(super) fn parse_session(text: &str) -> Result<StoredSession, CatalogError> {
     serde_json::from_str(text).map_err(|_| unreadable("a session", "its JSON"))
 }
 
@@ -38,7 +38,7 @@ impl Catalog {
         let action = "adding a session";
         let sql = "INSERT INTO codesearch_sessions (hash, session, expires_at) VALUES ($1, $2, $3)";
         self.execute(action, sql, &[&hash.to_string(), &text, &millis(session.expires_at)]).await?;
-        Ok(())
+        self.update_credential_copy().await
     }
 
     /// Returns a session with the grant of its sign-in, unless it has expired.
@@ -71,11 +71,13 @@ impl Catalog {
         session.proxied = Some(person);
         let sql = "UPDATE codesearch_sessions SET session = $1 WHERE hash = $2 AND session = $3";
         let values: Values = &[&json(&session), &hash.to_string(), &before];
-        self.execute("changing a session", sql, values).await.map(drop)
+        self.execute("changing a session", sql, values).await?;
+        self.update_credential_copy().await
     }
 
     pub async fn delete_session(&self, hash: Digest) -> Result<(), CatalogError> {
         let sql = "DELETE FROM codesearch_sessions WHERE hash = $1";
-        self.execute("ending a session", sql, &[&hash.to_string()]).await.map(drop)
+        self.execute("ending a session", sql, &[&hash.to_string()]).await?;
+        self.update_credential_copy().await
     }
 }

@@ -18,7 +18,7 @@ use crate::database::text::{check_text, json, shortened};
 use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now, time_of};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersonRecord {
     /// The caller and the time of the last sign-in. The time is the start of 1970 once the provider has refused it.
     pub last_sign_in: Option<(Actor, OffsetDateTime)>,
@@ -41,12 +41,27 @@ pub struct SignedOut {
 }
 
 row! {
-    struct PersonRow {
-        caller: Option<String>,
-        signed_in_at: Option<i64>,
-        issued_at: Option<i64>,
-        signed_out_at: Option<i64>,
-        newest_grant: Option<String>,
+    #[derive(Default)]
+    pub(super) struct PersonRow {
+        pub(super) caller: Option<String>,
+        pub(super) signed_in_at: Option<i64>,
+        pub(super) issued_at: Option<i64>,
+        pub(super) signed_out_at: Option<i64>,
+        pub(super) newest_grant: Option<String>,
+    }
+}
+
+impl PersonRow {
+    pub(super) fn parse(self) -> Result<PersonRecord, CatalogError> {
+        let stored = self.caller.map(|text| serde_json::from_str::<StoredCaller>(&text));
+        let stored = stored.transpose().map_err(|_| unreadable("a sign-in", "its JSON"))?;
+        Ok(PersonRecord {
+            unknown: stored.as_ref().map(|stored| stored.unknown).unwrap_or_default(),
+            last_sign_in: stored.map(|stored| stored.caller).zip(self.signed_in_at.map(time_of)),
+            issued_at: self.issued_at.map(time_of),
+            signed_out_at: self.signed_out_at.map(time_of),
+            grant: self.newest_grant.as_deref().map(parse_grant).transpose()?,
+        })
     }
 }
 
@@ -136,17 +151,9 @@ impl Catalog {
              (SELECT MAX(signed_out_at) AS signed_out_at FROM codesearch_sign_outs \
              WHERE tenant = $1 AND principal IN ($2, $3)) o \
              LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2";
-        let PersonRow { caller, signed_in_at, issued_at, signed_out_at, newest_grant } =
+        let row: PersonRow =
             self.one("reading a sign-in", sql, &[&tenant, &principal, &folded(principal)]).await?;
-        let stored = caller.map(|text| serde_json::from_str::<StoredCaller>(&text)).transpose();
-        let stored = stored.map_err(|_| unreadable("a sign-in", "its JSON"))?;
-        Ok(PersonRecord {
-            unknown: stored.as_ref().map(|stored| stored.unknown).unwrap_or_default(),
-            last_sign_in: stored.map(|stored| stored.caller).zip(signed_in_at.map(time_of)),
-            issued_at: issued_at.map(time_of),
-            signed_out_at: signed_out_at.map(time_of),
-            grant: newest_grant.as_deref().map(parse_grant).transpose()?,
-        })
+        row.parse()
     }
 
     /// Returns the callers and the times of a tenant's last sign-ins, the newest first.
@@ -190,6 +197,7 @@ impl Catalog {
             all.tokens += ended.tokens;
             all.alerts += ended.alerts;
         }
+        self.update_credential_copy().await?;
         Ok(all)
     }
 

@@ -32,6 +32,7 @@ macro_rules! token_columns {
          expires_at, last_used_at, revoked_at, made_with, ownership, repository_grant"
     };
 }
+pub(crate) use token_columns;
 
 /// A statement that revokes, at the time `$3`, the tokens that match a condition, and all that descend from them.
 macro_rules! revoke_with_descendants {
@@ -122,7 +123,8 @@ impl Catalog {
             &origin.map(|origin| json(&origin.ownership)),
             &token.grant.as_ref().map(json),
         ];
-        self.execute("adding a token", sql, values).await.map(drop)
+        self.execute("adding a token", sql, values).await?;
+        self.update_credential_copy().await
     }
 
     /// Returns a token of any tenant, as the caller's tenant is not known yet.
@@ -178,6 +180,7 @@ impl Catalog {
         let token: Option<Result<TokenRecord, CatalogError>> =
             tx.optional(action, sql, &[&id, &tenant]).await?;
         tx.commit().await?;
+        self.update_credential_copy().await?;
         token.transpose()
     }
 

@@ -78,6 +78,7 @@ const LEFT_BEHIND: &[&str] = &[
     "codesearch_upkeep",
     "codesearch_removals",
     // Only running nodes and searches need these.
+    "codesearch_caller_changes",
     "codesearch_credential_changes",
     "codesearch_reader_changes",
     "codesearch_positions",

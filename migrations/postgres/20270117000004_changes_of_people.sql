@@ -1,0 +1,3 @@
+-- Fills codesearch_caller_changes. Each table has a migration of its own, so that only one is locked at a time.
+CREATE CONSTRAINT TRIGGER codesearch_people_changed AFTER INSERT OR UPDATE OR DELETE ON codesearch_people
+INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION codesearch_log_caller_change();

@@ -1,0 +1,1 @@
+-- Triggers of PostgreSQL for codesearch_caller_changes, which stays empty in SQLite.
