@@ -236,7 +236,8 @@ impl Pass<'_> {
             let downloading = MirrorBackup { stop: &stop, ..*backup };
             if !is_fetched() && downloading.download(repository, newest.as_ref())? {
                 *is_complete = self.is_complete(repository)?;
-                if is_owner {
+                // A replica may have become the owner during the download.
+                if inner.ownership.owns_repository(id) {
                     inner.schedule_history_gaps(id);
                     inner.schedule_commits(id);
                 }
