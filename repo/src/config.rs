@@ -46,6 +46,8 @@ pub struct ManagerConfig {
     pub disk: DiskProbe,
     /// Interval at which remotes are polled for changes. `None`, the default, syncs only on request.
     pub sync_interval: Option<Duration>,
+    /// Interval at which the index is searched for pending work that no event has started.
+    pub sweep_interval: Duration,
     pub max_revisions: usize,
     /// Approximate number of tree entries in a batch. Revisions are listed in memory and applied to
     /// the index in batches.
@@ -145,6 +147,7 @@ impl ManagerConfig {
             disk_look_every: Duration::from_secs(5),
             disk: DiskProbe::default(),
             sync_interval: None,
+            sweep_interval: Duration::from_secs(60),
             max_revisions: 10_000,
             batch_entries: 1_000_000,
             max_events: 500,

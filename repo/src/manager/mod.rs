@@ -29,7 +29,7 @@ use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
 
 use self::background::{
-    commit_index, history, maintenance, moves, polling, progress, upkeep, usage, watermark,
+    commit_index, history, maintenance, moves, polling, progress, sweep, upkeep, usage, watermark,
 };
 use self::jobs::scheduler;
 use self::reading::past;
@@ -140,6 +140,7 @@ impl RepoManager {
             supervisor.start_task("url-checks", moves::run(inner.clone())),
             supervisor.start_task("watermark", watermark::run(inner.clone())),
             supervisor.start_task("progress", progress::run(inner.clone())),
+            supervisor.start_task("sweep", sweep::run(inner.clone())),
             supervisor.start_task("usage", usage::run(inner.clone())),
         ];
         if let Some(cluster) = &inner.cluster {

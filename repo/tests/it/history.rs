@@ -214,7 +214,7 @@ fn a_damaged_commit_hides_its_ancestors() {
     assert_eq!((changes.found.len(), changes.missing.len()), (0, 3));
 }
 
-async fn read_whole(manager: &RepoManager, id: RepositoryId) {
+pub(crate) async fn read_whole(manager: &RepoManager, id: RepositoryId) {
     let deadline = Instant::now() + TIMEOUT;
     while manager.index().shard_of(id).unwrap().history_pending(id) {
         assert!(Instant::now() < deadline, "the last changes are not read");

@@ -61,6 +61,7 @@ mod stages;
 mod start;
 mod store_faults;
 mod support;
+mod sweep;
 mod trees;
 mod unindexed;
 mod upkeep;

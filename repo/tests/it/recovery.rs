@@ -8,6 +8,7 @@ use aeterna_repo::catalog::{Catalog, InsertOutcome, JobKind, NewRepository};
 use aeterna_repo::{DEFAULT_TENANT, DatabaseUrl, EventKind, ManagerConfig, RepoManager, State};
 use uuid::Uuid;
 
+use crate::history::read_whole;
 use crate::support::{Node, Origin, add, gone, ready, sync, wait};
 
 struct Nothing;
@@ -129,6 +130,8 @@ async fn a_mirror_that_was_lost_or_damaged_is_fetched_again() {
     let manager = node.open().await;
     let repository = add(&manager, &origin.url(), &[]).await;
     let mirror = node.config().base_path.join(repository.id.to_string());
+    // Pending last changes would request the mirror too.
+    read_whole(&manager, repository.id).await;
     fs::remove_dir_all(&mirror).unwrap();
     let missing =
         manager.for_tenant(DEFAULT_TENANT).file(repository.id, None, b"a").await.unwrap_err();

@@ -22,12 +22,11 @@ use crate::ManagerError;
 use crate::git::GitError;
 use crate::manager::model::document_source::MAX_LISTED_PULL_REQUESTS;
 use crate::manager::state::attempts::{Attempt, Work};
+use crate::manager::state::backlog::MAX_IDLE_WAIT;
 use crate::manager::state::handle::RepoManager;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::pauses::Pauses;
 
-/// Idle time after which failed work is retried.
-const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time for which a step reads commits.
 const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
@@ -65,13 +64,10 @@ impl RepoManager {
             let (commits, bytes) = shard.commit_totals();
             totals.commits += commits;
             totals.bytes += bytes;
+            totals.pending += pending_in(&self.inner, &shard).len() as u64;
         }
-        HistoryTotals { pending: pending(&self.inner).len() as u64, ..totals }
+        totals
     }
-}
-
-fn pending(inner: &Inner) -> Vec<RepositoryId> {
-    inner.ownership.owned_shards().iter().flat_map(|shard| pending_in(inner, shard)).collect()
 }
 
 /// Returns the repositories of a shard with commits that are still to be read.
@@ -215,7 +211,7 @@ fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<Reposi
 pub(crate) fn merge(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     while !inner.stopping() {
-        inner.backlog.commit_merges.wait(RETRY_DELAY);
+        inner.backlog.commit_merges.wait(MAX_IDLE_WAIT);
         for shard in inner.ownership.owned_shards() {
             if inner.stopping() || inner.pauses.current().is_some() {
                 break;

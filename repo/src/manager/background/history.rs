@@ -3,7 +3,7 @@
 //! A repository's text becomes searchable without waiting for this thread, because reading a long history takes
 //! minutes. The thread also joins the packs of document mirrors, which gain a pack with each change.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,13 +20,11 @@ use crate::git::{
 use crate::manager::model::types::object_ids;
 use crate::manager::sources::documents;
 use crate::manager::state::attempts::{Attempt, Work};
+use crate::manager::state::backlog::MAX_IDLE_WAIT;
 use crate::manager::state::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use crate::manager::state::inner::Inner;
-use crate::manager::state::mirror_queue::Needs;
 use crate::repository::EventKind;
 
-/// Idle time after which failed work is retried.
-const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// A history is rebuilt when it has more than `2 * documents + SPARE_ENTRIES` entries.
 const SPARE_ENTRIES: u64 = 1_000;
 /// Repositories with at most this many documents are read in batches. One manifest stores a batch.
@@ -37,7 +35,7 @@ const BATCH_TIME: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
-    let (queue, mut failed) = (&inner.backlog.history, BTreeSet::new());
+    let queue = &inner.backlog.history;
     let mut deferral = Deferral::new(HISTORY_DELAY);
     while !inner.stopping() {
         if deferral.waits(inner.backlog.bulk.defers_history(), Instant::now()) {
@@ -47,9 +45,7 @@ pub(crate) fn run(inner: &Arc<Inner>) {
         // Repositories wait in the queue until their shard is served.
         let Some(first) = queue.take_first(|id| inner.ownership.owns_repository(id)) else {
             deferral.done();
-            if !queue.wait(RETRY_DELAY) {
-                std::mem::take(&mut failed).into_iter().for_each(|id| inner.schedule_history(id));
-            }
+            queue.wait(MAX_IDLE_WAIT);
             continue;
         };
         let Ok(shard) = inner.index.shard_of(first) else { continue };
@@ -60,16 +56,9 @@ pub(crate) fn run(inner: &Arc<Inner>) {
         let is_cancelled = || HistoryReader { inner, id: first }.should_stop();
         let attempt = Attempt::begin(inner, Work::LastChanges, Some(first), &is_cancelled);
         let mut attempt = inner.block_on(attempt);
-        let mut fail = |id, error: &ManagerError| {
-            // A cancelled reading is retried too, because this node may serve the shard again.
-            if !matches!(error, ManagerError::Git(GitError::Cancelled)) {
-                tracing::warn!(repository = %id, %error, "cannot read last changes; will retry");
-            }
-            failed.insert(id);
-        };
-        let (ids, updates) = read_batch(inner, &mut attempt, &shard, first, &mut fail);
+        let (ids, updates) = read_batch(inner, &mut attempt, &shard, first);
         if let Err(error) = store(inner, &shard, &updates) {
-            updates.iter().for_each(|(id, ..)| fail(*id, &error));
+            updates.iter().for_each(|(id, ..)| log_failure(*id, &error));
         }
         for id in ids {
             match documents::join_packs(inner, id, &|| HistoryReader { inner, id }.should_stop()) {
@@ -83,6 +72,12 @@ pub(crate) fn run(inner: &Arc<Inner>) {
     }
 }
 
+fn log_failure(id: RepositoryId, error: &ManagerError) {
+    if !matches!(error, ManagerError::Git(GitError::Cancelled)) {
+        tracing::warn!(repository = %id, %error, "cannot read last changes; will retry");
+    }
+}
+
 type Update = (RepositoryId, HistoryUpdate, HistoryGaps);
 
 /// Reads a repository and, if it is small, other small ones that wait in its shard. Returns them with their updates.
@@ -91,7 +86,6 @@ fn read_batch(
     attempt: &mut Attempt<'_>,
     shard: &Shard,
     first: RepositoryId,
-    fail: &mut dyn FnMut(RepositoryId, &ManagerError),
 ) -> (Vec<RepositoryId>, Vec<Update>) {
     let (mut ids, mut updates, started) = (Vec::new(), Vec::new(), Instant::now());
     let in_shard = inner.ownership.in_shard(shard.number());
@@ -101,7 +95,7 @@ fn read_batch(
         ids.push(id);
         match (HistoryReader { inner, id }).run(shard) {
             Ok(update) => updates.extend(update),
-            Err(error) => fail(id, &error),
+            Err(error) => log_failure(id, &error),
         }
         if fits(id) && ids.len() < BATCH_REPOSITORIES && started.elapsed() < BATCH_TIME {
             let joins = |id| fits(id) && !ids.contains(&id) && attempt.admits(id);
@@ -155,19 +149,12 @@ impl HistoryReader<'_> {
         if !is_pending && known.as_ref().is_none_or(|known| known.is_complete()) {
             return Ok(None);
         }
-        let Some(mirror) = Mirror::open(&self.inner.config.mirror_path(self.id))? else {
+        let tips = object_ids(commits.values());
+        let Some((mirror, objects)) = self.inner.open_or_request_mirror(self.id, &tips)? else {
             return Ok(None);
         };
-        let objects = mirror.objects(self.inner.config.git.delta_cache_bytes)?;
         let fills_gaps = known.as_ref().is_some_and(|known| self.can_fill_gaps(&objects, known));
         if !is_pending && !fills_gaps {
-            return Ok(None);
-        }
-        if !object_ids(commits.values()).iter().all(|commit| objects.has(commit)) {
-            // The history is read again once the mirror has caught up with the index.
-            if is_pending {
-                self.inner.mirrors.request(self.id, Needs::default());
-            }
             return Ok(None);
         }
         // Rebuild the history if too many entries belong to deleted files.

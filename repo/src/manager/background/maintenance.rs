@@ -23,7 +23,7 @@ use crate::manager::state::shutdown::Shutdown;
 use crate::repository::EventKind;
 
 const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const UPKEEP_WAKE_INTERVAL: Duration = Duration::from_secs(60);
 const MEMORY_RELEASE_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Number of successive steps for one shard during bulk indexing, so that it catches up before its next segment arrives.
@@ -46,14 +46,14 @@ pub(crate) fn run(inner: &Arc<Inner>) {
             return;
         }
         // The upkeep follows the wall clock, for which no thread can wait.
-        if !upkeep_woken.elapsed().is_ok_and(|time| time < SWEEP_INTERVAL) {
+        if !upkeep_woken.elapsed().is_ok_and(|time| time < UPKEEP_WAKE_INTERVAL) {
             inner.backlog.upkeep.wake();
             upkeep_woken = SystemTime::now();
         }
         let is_older = |age| swept.is_none_or(|swept| swept.elapsed() >= age);
         let is_due = match deferrals.values().any(Deferral::has_waited) {
             true => is_older(CHECK_INTERVAL) || !inner.backlog.bulk.is_running(),
-            false => woken || is_older(SWEEP_INTERVAL),
+            false => woken || swept.is_none(),
         };
         let started = Instant::now();
         let is_merging = started >= next_merge && request_quiet_merge(inner, &mut schedule);

@@ -9,6 +9,7 @@ pub(super) mod moves;
 pub(super) mod polling;
 pub(super) mod progress;
 mod staleness;
+pub(super) mod sweep;
 pub(super) mod upkeep;
 pub(super) mod usage;
 pub(super) mod watermark;

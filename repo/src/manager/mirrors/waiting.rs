@@ -63,6 +63,23 @@ impl Inner {
         }
     }
 
+    /// Opens a mirror that has these commits, for work in the background. Otherwise requests it, and does not wait.
+    pub(crate) fn open_or_request_mirror(
+        &self,
+        id: RepositoryId,
+        commits: &[ObjectId],
+    ) -> Result<Option<(Mirror, ObjectDb)>, GitError> {
+        let opened = self.open_complete(id, commits)?;
+        // After a fetch was requested, further passes would only repeat their calls to the catalog and cold storage.
+        if opened.is_none()
+            && self.history_archive(id).is_none()
+            && !self.mirrors.notes(id).has_requested_fetch
+        {
+            self.mirrors.request_unless_pending(id);
+        }
+        Ok(opened)
+    }
+
     fn wait_for_pass(&self, id: RepositoryId, began: Instant, timeout: Duration) {
         if let Some(asked) = self.mirrors.request_for_read(id) {
             let stop = || began.elapsed() >= timeout || self.is_mirror_far_off(id, began);

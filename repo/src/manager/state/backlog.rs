@@ -11,7 +11,10 @@ use tokio::sync::Notify;
 use super::bulk::Bulk;
 use super::rates::Rate;
 
-/// One queue per background thread.
+/// A thread looks at its queue after this time even if nothing wakes it.
+pub(crate) const MAX_IDLE_WAIT: Duration = Duration::from_secs(60);
+
+/// One queue per background thread. The queues may lose work, because `background::sweep` fills them from the index.
 #[derive(Default)]
 pub(crate) struct Backlog {
     /// Repositories whose symbols are not searchable yet.

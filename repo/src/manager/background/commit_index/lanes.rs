@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use aeterna_index::{RepositoryId, yield_to_searches};
 
 use super::step::{Listing, Step};
-use super::{LONG_STEP, RETRY_DELAY, SHORT_STEP, STEP_BYTES, attempt_steps, limit_of, pending};
-use crate::manager::state::backlog::WorkQueue;
+use super::{LONG_STEP, SHORT_STEP, STEP_BYTES, attempt_steps, limit_of};
+use crate::manager::state::backlog::{MAX_IDLE_WAIT, WorkQueue};
 use crate::manager::state::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use crate::manager::state::inner::Inner;
 
@@ -21,7 +21,7 @@ pub(crate) fn read_pushes(inner: &Arc<Inner>) {
     let queue = &inner.backlog.commits;
     while !inner.stopping() {
         if !Turn::new(inner).run(queue, &|_| true, SHORT_STEP, &mut None) {
-            queue.wait(RETRY_DELAY);
+            queue.wait(MAX_IDLE_WAIT);
         }
     }
 }
@@ -39,18 +39,18 @@ pub(crate) fn read_first(inner: &Arc<Inner>) {
         }
         let turn = Turn { is_batch: true, ..Turn::new(inner) };
         if !turn.run(queue, &|_| true, SHORT_STEP, &mut None) {
-            queue.wait(RETRY_DELAY);
+            queue.wait(MAX_IDLE_WAIT);
         }
     }
 }
 
-/// Also retries failed work.
+/// Also runs the work that a sweep has found.
 pub(crate) fn read_older(inner: &Arc<Inner>) {
     // This work takes all processors for hours, so it also yields to jobs.
     let nice = inner.config.background_nice;
     yield_to_searches(if nice > 0 { LOWEST_PRIORITY } else { nice });
     let (backlog, queue) = (&inner.backlog, &inner.backlog.older_commits);
-    let (mut listing, mut swept) = (None, Instant::now());
+    let mut listing = None;
     let is_due = |id| !backlog.has_new_commits(id);
     while !inner.stopping() {
         let newer_wait = !backlog.bulk.defers_history()
@@ -59,11 +59,7 @@ pub(crate) fn read_older(inner: &Arc<Inner>) {
             continue;
         }
         listing = None;
-        queue.wait(RETRY_DELAY.saturating_sub(swept.elapsed()));
-        if swept.elapsed() >= RETRY_DELAY {
-            pending(inner).into_iter().filter(|id| is_due(*id)).for_each(|id| queue.insert(id));
-            swept = Instant::now();
-        }
+        queue.wait(MAX_IDLE_WAIT);
     }
 }
 

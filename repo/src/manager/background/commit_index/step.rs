@@ -11,7 +11,7 @@ use gix::hash::ObjectId;
 
 use super::SHORT_STEP;
 use crate::ManagerError;
-use crate::git::{CommitGraph, GitError, Mirror, ObjectDb, Trees, committed};
+use crate::git::{CommitGraph, GitError, ObjectDb, Trees, committed};
 use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 
@@ -75,11 +75,9 @@ impl Step<'_> {
             return Ok(None);
         }
         // A shard's new owner restores its mirrors later, and perhaps in an older state.
-        let Some(mirror) = Mirror::open(&inner.config.mirror_path(id))? else { return Ok(None) };
-        let objects = mirror.objects(inner.config.git.delta_cache_bytes)?.for_history();
-        if !object_ids(tips.values()).iter().all(|commit| objects.has(commit)) {
-            return Ok(None);
-        }
+        let opened = inner.open_or_request_mirror(id, &object_ids(tips.values()))?;
+        let Some((mirror, objects)) = opened else { return Ok(None) };
+        let objects = objects.for_history();
         let stop = || self.is_cancelled();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
