@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use reqwest::header::HeaderValue;
 use serde_json::{Value, json};
@@ -17,6 +17,8 @@ use crate::token::Secret;
 const DEADLINE: Duration = Duration::from_secs(10);
 /// Vault stores secrets of up to 1 MiB by default.
 const MAX_RESPONSE_BYTES: usize = 8 << 20;
+/// A token has the policies that its role had at the sign-in. From this age, a denied read replaces a valid one too.
+const POLICY_REFRESH_AGE: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Debug)]
 pub struct VaultSettings {
@@ -31,8 +33,7 @@ pub struct VaultSettings {
 pub enum VaultLogin {
     /// A token, which this server renews.
     Token(Secret),
-    /// File with a token. The file is read at each sign-in, so that a replaced token is used once Vault refuses the old
-    /// token.
+    /// File with a token, read at each use.
     TokenFile(PathBuf),
     AppRole {
         mount: String,
@@ -67,22 +68,45 @@ impl Vault {
             return Err("expected a mount and a path, such as secret/ci/github".to_owned().into());
         }
         let session = self.session(None).await?;
-        let secret = match session.read(path).await {
-            // The token was revoked, or expired while this server was stopped.
-            Err(Error::Refused { status: 401 | 403, .. }) => {
-                self.session(Some(&session)).await?.read(path).await?
-            }
-            read => read?,
-        };
+        let mut read = session.read(path).await;
+        if read.as_ref().is_err_and(Error::is_denial) && self.needs_sign_in(&session).await? {
+            read = self.session(Some(&session)).await?.read(path).await;
+        }
+        let secret = read?;
         Ok(super::field_of(secret.as_object().ok_or(Error::NotVault)?, field)?)
     }
 
-    /// Returns the current session. Signs in again if that is the one in `refused`.
+    /// Returns whether a sign-in may help after a denied read. Vault denies a token that has expired or was revoked in
+    /// the same words as one that lacks the permission, and each sign-in leaves a further token there.
+    async fn needs_sign_in(&self, session: &Session) -> Result<bool, Error> {
+        if matches!(self.settings.login, VaultLogin::Token(_) | VaultLogin::TokenFile(_)) {
+            return Ok(false);
+        }
+        if session.opened_at.elapsed() >= POLICY_REFRESH_AGE {
+            return Ok(true);
+        }
+        match session.send("auth/token/lookup-self", None).await {
+            Ok(_) => Ok(false),
+            Err(error) if error.is_denial() => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn is_token_replaced(&self, session: &Session) -> Result<bool, String> {
+        let VaultLogin::TokenFile(path) = &self.settings.login else { return Ok(false) };
+        let current = read_file(path)?;
+        Ok(session.token.as_ref().is_none_or(|used| used.as_bytes() != current.expose().as_bytes()))
+    }
+
+    /// Returns the current session. Opens another if that is the one in `refused`, or its token was replaced.
     async fn session(&self, refused: Option<&Arc<Session>>) -> Result<Arc<Session>, Failure> {
         let mut session = self.session.lock().await;
         let is_refused =
             |known: &Arc<Session>| refused.is_some_and(|refused| Arc::ptr_eq(known, refused));
-        if let Some(known) = session.as_ref().filter(|known| !is_refused(known)) {
+        if let Some(known) = session.as_ref()
+            && !is_refused(known)
+            && !self.is_token_replaced(known)?
+        {
             return Ok(known.clone());
         }
         Ok(session.insert(Arc::new(Session::open(&self.settings).await?)).clone())
@@ -102,6 +126,7 @@ struct Session {
     namespace: Option<String>,
     /// Marked as sensitive, which hides it from `Debug`. It is missing only during the sign-in.
     token: Option<HeaderValue>,
+    opened_at: Instant,
 }
 
 impl Session {
@@ -111,7 +136,7 @@ impl Session {
         let http = http_client::builder(Route::Environment, Trust::Config(&tls), None)?;
         let http = redirects::follow_on_same_host(http).timeout(DEADLINE).build();
         let http = http.map_err(|error| root_cause(&error).to_string())?;
-        let session = Self { http, address, namespace, token: None };
+        let session = Self { http, address, namespace, token: None, opened_at: Instant::now() };
         let token = match login {
             VaultLogin::Token(token) => token,
             VaultLogin::TokenFile(path) => read_file(&path)?,
@@ -229,6 +254,10 @@ enum Error {
 }
 
 impl Error {
+    fn is_denial(&self) -> bool {
+        matches!(self, Self::Refused { status: 401 | 403, .. })
+    }
+
     fn is_outage(&self) -> bool {
         match self {
             Self::Refused { status, .. } => super::is_outage(*status),
@@ -247,6 +276,7 @@ impl From<Error> for Failure {
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
+    use std::sync::atomic::{AtomicU32, Ordering};
 
     use aeterna_testkit::server::{Response, Server, serve};
     use aeterna_testkit::services;
@@ -296,6 +326,62 @@ mod tests {
             assert!(failure.reason.contains(&refusal), "{}", failure.reason);
             assert!(failure.is_outage, "the last value stays in use");
         }
+    }
+
+    fn vault_at(server: &Server, login: VaultLogin) -> Vault {
+        let address = Url::parse(&format!("http://{}", server.address)).unwrap();
+        Vault::new(VaultSettings { address, namespace: None, certificates: None, login })
+    }
+
+    #[tokio::test]
+    async fn a_replaced_token_is_used_while_the_earlier_one_is_valid() {
+        let server = Server::start(Ipv4Addr::LOCALHOST.into(), |request| {
+            let secret = json!({"data": {"data": {"token": request.header("x-vault-token")}}});
+            Some(Response::new(200, secret.to_string()))
+        });
+        let server = server.unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let vault = vault_at(&server, VaultLogin::TokenFile(file.path().to_owned()));
+        for token in ["earlier", "later"] {
+            std::fs::write(&file, token).unwrap();
+            let echo = vault.read("secret/git", "token").await.map_err(|failure| failure.reason);
+            assert_eq!(echo.unwrap().expose(), token);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_denied_read_signs_in_again_only_if_the_token_is_invalid() {
+        // Tokens are numbered, and only the newest is valid.
+        let newest = Arc::new(AtomicU32::new(0));
+        let counter = Arc::clone(&newest);
+        let server = Server::start(Ipv4Addr::LOCALHOST.into(), move |request| {
+            if request.path() == "/v1/auth/approle/login" {
+                let token = (counter.fetch_add(1, Ordering::SeqCst) + 1).to_string();
+                let answer = json!({"auth": {"client_token": token}});
+                return Some(Response::new(200, answer.to_string()));
+            }
+            let valid = counter.load(Ordering::SeqCst).to_string();
+            if request.header("x-vault-token") != valid || request.path().contains("denied") {
+                return Some(Response::new(403, r#"{"errors": ["permission denied"]}"#));
+            }
+            Some(Response::new(200, r#"{"data": {"data": {"token": "secret"}}}"#))
+        });
+        let server = server.unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let login = VaultLogin::AppRole {
+            mount: "approle".to_owned(),
+            role_id: "role".to_owned(),
+            secret_id_file: file.path().to_owned(),
+        };
+        let vault = vault_at(&server, login);
+        for path in ["secret/denied/a", "secret/denied/a", "secret/denied/b"] {
+            let failure = vault.read(path, "token").await.unwrap_err();
+            assert_eq!(failure.reason, "HTTP 403, permission denied");
+        }
+        assert_eq!(newest.load(Ordering::SeqCst), 1);
+        // This revokes the token.
+        newest.fetch_add(1, Ordering::SeqCst);
+        assert!(vault.read("secret/git", "token").await.is_ok());
     }
 
     #[tokio::test]
