@@ -123,6 +123,38 @@ async fn a_password_that_is_replaced_in_its_file_works_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_login_has_the_user_in_the_file_unless_that_is_unusable() {
+    let url = postgres().await;
+    let blue = for_user(&url).await;
+    let green = for_user(&url).await;
+    let user_of = |url: &DatabaseUrl| url::Url::parse(url.expose()).unwrap().username().to_owned();
+    let mut server = connect(&url).await;
+    run(&mut server, format!("GRANT {} TO {}", user_of(&blue), user_of(&green))).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, blue.expose()).unwrap();
+    let address = blue.clone().with_url_file(file.path().to_owned());
+    let catalog = Catalog::open(&address, 1, 5).await.unwrap();
+    let sessions = format!(
+        "FROM pg_stat_activity WHERE usename IN ('{}', '{}')",
+        user_of(&blue),
+        user_of(&green)
+    );
+    for (content, expected) in [
+        (green.expose().replace("hunter2", "too-early"), &blue),
+        (green.expose().to_owned(), &green),
+        (String::new(), &green),
+    ] {
+        std::fs::write(&file, content).unwrap();
+        // With a timeout, this waits for the end of the sessions.
+        run(&mut server, format!("SELECT pg_terminate_backend(pid, 60000) {sessions}")).await;
+        until("the catalog answers", async || catalog.list(&all()).await.is_ok()).await;
+        let users = AssertSqlSafe(format!("SELECT DISTINCT usename::text {sessions}"));
+        let users: Vec<String> = sqlx::query_scalar(users).fetch_all(&mut server).await.unwrap();
+        assert_eq!(users, [user_of(expected)]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_migration_leaves_no_lock_in_a_pooled_session() {
     let pooled = Databases::new().await.urls.pop().unwrap();
     Catalog::open(&pooled, 1, 5).await.unwrap().close().await;

@@ -489,8 +489,8 @@ settings! {
     /// repositories; 0 is half of the forge's limit, if it has one. See [rate-limits.md](rate-limits.md#the-pace).
     forge_requests_per_hour: u64 = 0, "forges.requests_per_hour", "AETERNA_FORGES_REQUESTS_PER_HOUR", Some((0, 10_000_000));
 
-    /// File with the URL of a PostgreSQL database, instead of `database_url`. A replaced user or password is used at once,
-    /// also for replicas whose URL has no user.
+    /// File with the URL of a PostgreSQL database, instead of `database_url`. A replaced user or password is used
+    /// for new connections, also for replicas whose URL has no user.
     database_url_file: OptionalText = OptionalText::default(), "database_url_file", "DATABASE_URL_FILE", None;
 }
 

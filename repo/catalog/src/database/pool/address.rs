@@ -13,12 +13,26 @@ const MAX_HOSTS: usize = 16;
 const FORM: &str = "write it as postgres://USER:PASSWORD@HOST:PORT,HOST:PORT/DATABASE with one or more hosts, and \
      percent-encode `/`, `?` and `#` in the password";
 
-/// Returns the options for each host, at least one. The URL and the password may be in files, which are read each time.
-pub(super) fn servers(address: &DatabaseUrl) -> Result<Vec<PgConnectOptions>, Error> {
-    let url = address.read().map_err(Error::Io)?;
+/// The URL and the password at one moment. Both may come from files.
+#[derive(PartialEq, Eq)]
+pub(super) struct Secrets {
+    url: String,
+    password: Option<String>,
+}
+
+impl Secrets {
+    pub(super) fn read(address: &DatabaseUrl) -> Result<Self, Error> {
+        let url = address.read().map_err(Error::Io)?;
+        let password = address.password().map_err(Error::Io)?;
+        Ok(Self { url, password })
+    }
+}
+
+/// Returns the options for each host, at least one.
+pub(super) fn servers(secrets: &Secrets) -> Result<Vec<PgConnectOptions>, Error> {
+    let url = &secrets.url;
     let (base, query) = url.split_once('?').unwrap_or((url.as_str(), ""));
     let parameters = Parameters::read(query)?;
-    let password = address.password().map_err(Error::Io)?;
     let roots = parameters.trusts_system.then(aeterna_access::tls::system_pem);
     let server = |base: String| {
         let options = PgConnectOptions::from_str(&format!("{base}?{}", parameters.kept.join("&")));
@@ -29,7 +43,7 @@ pub(super) fn servers(address: &DatabaseUrl) -> Result<Vec<PgConnectOptions>, Er
             },
             error => error,
         })?;
-        if let Some(password) = &password {
+        if let Some(password) = &secrets.password {
             options = options.password(password);
         }
         match &roots {
@@ -138,10 +152,6 @@ pub(super) fn parameter(options: &PgConnectOptions, name: &str) -> Option<String
     url.query_pairs().find(|pair| pair.0 == name).map(|pair| pair.1.into_owned())
 }
 
-pub(super) fn user_and_password(options: &PgConnectOptions) -> (&str, Option<String>) {
-    (options.get_username(), printable(options).to_url_lossy().password().map(str::to_owned))
-}
-
 pub(super) fn host_and_port(options: &PgConnectOptions) -> String {
     format!("{}:{}", options.get_host(), options.get_port())
 }
@@ -151,7 +161,7 @@ mod tests {
     use super::*;
 
     fn read(rest: &str) -> Result<Vec<PgConnectOptions>, Error> {
-        servers(&DatabaseUrl::new(format!("postgres://{rest}")))
+        servers(&Secrets { url: format!("postgres://{rest}"), password: None })
     }
 
     #[test]
@@ -159,7 +169,7 @@ mod tests {
         let all = read("me:a,b@c@one:1,[::1]:2/code?sslrootcert=system").unwrap();
         assert_eq!(Vec::from_iter(all.iter().map(host_and_port)), ["one:1", "[::1]:2"]);
         for options in &all {
-            assert_eq!(user_and_password(options).1.as_deref(), Some("a%2Cb%40c"));
+            assert_eq!(printable(options).to_url_lossy().password(), Some("a%2Cb%40c"));
             assert_eq!(options.get_database(), Some("code"));
             assert!(matches!(options.get_ssl_mode(), PgSslMode::VerifyFull));
         }

@@ -1,6 +1,7 @@
 //! Opens connections to PostgreSQL. Of several hosts, it chooses the one that accepts writes.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -14,32 +15,45 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::address;
+use super::address::{self, Secrets};
 use crate::database::failover::accepts_writes;
 use crate::error::reason;
 
 /// How long a host may be silent before the next one is tried too.
 const HOST_PATIENCE: Duration = Duration::from_secs(2);
 
-const MOVED: &str = "the login is refused, and `database_url_file` now names another host or database; restart the \
-     node to use it";
+const MOVED: &str =
+    "`database_url_file` now names another host or database; restart the node to use it";
 
 #[derive(derive_more::Debug)]
 #[debug("Login {{ .. }}")]
 pub(crate) struct Login {
     address: DatabaseUrl,
-    servers: Mutex<Vec<PgConnectOptions>>,
+    /// The settings that the server last accepted, or else those of the start.
+    known: Mutex<Arc<Settings>>,
     /// Position of the server that last accepted writes, which is tried first.
     primary: AtomicUsize,
-    /// Whether the last login began with a wrong password.
+    /// Whether the last login failed for a wrong password.
     was_refused: AtomicBool,
+}
+
+struct Settings {
+    secrets: Secrets,
+    servers: Vec<PgConnectOptions>,
+}
+
+impl Settings {
+    fn parse(secrets: Secrets) -> Result<Self, Error> {
+        let servers = address::servers(&secrets)?;
+        Ok(Self { secrets, servers })
+    }
 }
 
 impl Login {
     pub(super) fn new(address: &DatabaseUrl) -> Result<Self, Error> {
-        let servers = Mutex::new(address::servers(address)?);
+        let known = Mutex::new(Arc::new(Settings::parse(Secrets::read(address)?)?));
         let (primary, was_refused) = Default::default();
-        Ok(Self { address: address.clone(), servers, primary, was_refused })
+        Ok(Self { address: address.clone(), known, primary, was_refused })
     }
 
     pub(crate) fn awaits_password(&self) -> bool {
@@ -47,35 +61,58 @@ impl Login {
     }
 
     pub(crate) fn hosts(&self) -> String {
-        Vec::from_iter(self.servers.lock().iter().map(address::host_and_port)).join(",")
+        Vec::from_iter(self.known.lock().servers.iter().map(address::host_and_port)).join(",")
     }
 
     pub(crate) fn parameter(&self, name: &str) -> Option<String> {
-        address::parameter(self.servers.lock().first()?, name)
+        address::parameter(self.known.lock().servers.first()?, name)
     }
 
-    /// The caller limits the wait.
+    /// Logs in with the current content of the files. If that is unusable or refused, tries the last accepted login,
+    /// because a file may change before the database does. The caller limits the wait.
     pub(crate) async fn connect(&self) -> Result<PgConnection, Error> {
-        let known = self.servers.lock().clone();
-        let connected = self.connect_to_any(&known).await;
-        self.was_refused.store(connected.as_ref().is_err_and(is_wrong_password), Ordering::Relaxed);
-        match connected {
-            Err(error) if is_wrong_password(&error) => {
-                // The file with the password may have changed since it was read.
-                let servers = address::servers(&self.address)?;
-                let logins = servers.iter().map(address::user_and_password);
-                if logins.eq(known.iter().map(address::user_and_password)) {
-                    return Err(error);
+        let known = Arc::clone(&self.known.lock());
+        let file_error = match self.read_changed(&known) {
+            Ok(None) => return self.connect_with(&known).await,
+            Ok(Some(changed)) => match self.connect_with(&changed).await {
+                Ok(connection) => {
+                    tracing::info!("the database's login has changed in its file");
+                    *self.known.lock() = Arc::new(changed);
+                    return Ok(connection);
                 }
-                if !servers.iter().map(place).eq(known.iter().map(place)) {
-                    return Err(Error::Io(io::Error::other(MOVED)));
-                }
-                tracing::info!("the database's password has changed in its file");
-                self.servers.lock().clone_from(&servers);
-                self.connect_to_any(&servers).await
+                Err(error) if is_wrong_password(&error) => error,
+                Err(error) => return Err(error),
+            },
+            Err(error) => error,
+        };
+        match self.connect_with(&known).await {
+            Ok(connection) => {
+                let error = reason(&file_error);
+                tracing::warn!(%error, "cannot use the database's login in its file; using the earlier one");
+                Ok(connection)
             }
-            connected => connected,
+            Err(error) if is_wrong_password(&error) => Err(file_error),
+            Err(error) => Err(error),
         }
+    }
+
+    /// Returns `None` if the files still have the known settings.
+    fn read_changed(&self, known: &Settings) -> Result<Option<Settings>, Error> {
+        let secrets = Secrets::read(&self.address)?;
+        if secrets == known.secrets {
+            return Ok(None);
+        }
+        let changed = Settings::parse(secrets)?;
+        if !changed.servers.iter().map(place).eq(known.servers.iter().map(place)) {
+            return Err(Error::Io(io::Error::other(MOVED)));
+        }
+        Ok(Some(changed))
+    }
+
+    async fn connect_with(&self, settings: &Settings) -> Result<PgConnection, Error> {
+        let connected = self.connect_to_any(&settings.servers).await;
+        self.was_refused.store(connected.as_ref().is_err_and(is_wrong_password), Ordering::Relaxed);
+        connected
     }
 
     /// A standby is never chosen among several hosts, because it may lack changes, such as a revoked token.
