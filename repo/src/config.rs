@@ -85,7 +85,7 @@ pub struct ClusterShards {
     /// Interval at which copies list the shard's objects instead of only requesting the owner's next manifest. Only a
     /// listing finds the uploads of a new owner.
     pub list_every: Duration,
-    /// A copy counts as stale if it has not been confirmed as up to date for this long.
+    /// A copy that differs from the catalog counts as stale if it has not been confirmed to have every upload for this long.
     pub stale_after: Duration,
     pub follows: usize,
     /// Bytes of distinct contents, over all indexed revisions, that one part may hold. Larger

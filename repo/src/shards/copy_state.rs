@@ -76,19 +76,20 @@ pub(super) struct SearchedRestore {
     pub(super) is_fenced: bool,
 }
 
-/// What shows that a copy is current.
+/// What a copy was checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Basis {
     Uploads,
-    /// The copy was [found on the disk](super::disk_copy). `agrees` is the result of its last comparison.
-    Catalog {
-        agrees: bool,
-    },
+    /// The copy was [found on the disk](super::disk_copy), and has not been polled since.
+    Catalog,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct CopyState {
     pub(super) basis: Basis,
+    /// Whether the copy agreed with the catalog at its last comparison. It then has every push that was recorded as
+    /// indexed, however long ago it was polled. Each read compares again.
+    pub(crate) agrees: bool,
     /// Set while the copy lacks bytes. Such a copy follows no uploads.
     pub(super) restore: Option<SearchedRestore>,
     pub(super) polled: Polled,
@@ -115,6 +116,7 @@ impl CopyState {
         let at = polled.listed_at;
         Self {
             basis: Basis::Uploads,
+            agrees: false,
             restore: None,
             polled,
             commits,
@@ -152,16 +154,11 @@ impl CopyState {
         self.basis == Basis::Uploads || !self.awaits_takeover
     }
 
-    pub(crate) fn note_comparison(&mut self, agrees: bool) {
-        if self.basis != Basis::Uploads {
-            self.basis = Basis::Catalog { agrees };
-        }
-    }
-
     pub(super) fn is_stale(&self, stale_after: Duration) -> bool {
         match self.basis {
+            _ if self.agrees => false,
             Basis::Uploads => self.behind() > stale_after,
-            Basis::Catalog { agrees } => !agrees,
+            Basis::Catalog => true,
         }
     }
 
@@ -241,11 +238,12 @@ impl CopyState {
             generation: self.polled.content.as_ref().map_or(0, |content| content.generation),
             current_at: self.current_at,
             stale_at: match self.basis {
+                _ if self.agrees => None,
                 // An unfinished copy does not poll, so only the catalog shows what it lacks.
                 Basis::Uploads => {
                     self.current_at.checked_add(stale_after).filter(|_| self.is_whole())
                 }
-                Basis::Catalog { agrees } => (!agrees).then_some(self.current_at),
+                Basis::Catalog => Some(self.current_at),
             },
             is_whole: self.is_whole(),
         }

@@ -57,7 +57,9 @@ async fn open(
     let polled =
         Polled { content: None, seen: None, listed_at: Instant::now(), may_be_ahead: true };
     let mut copy = CopyState::new(polled, backend.commits_generation(held.shard));
-    (copy.basis, copy.failing) = (Basis::Catalog { agrees: true }, true);
+    copy.basis = Basis::Catalog;
+    copy.agrees = true;
+    copy.failing = true;
     held.set_copy_state(Some(copy));
     Ok(true)
 }

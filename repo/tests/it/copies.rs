@@ -234,6 +234,27 @@ async fn searches_of_a_copy_miss_nothing_while_it_is_replaced_and_taken_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_old_copy_is_not_stale_while_it_agrees_with_the_catalog() {
+    let shared = SharedStorage::new();
+    let Owner { manager: a, .. } = shared.owner("a").await;
+    let mut config = shared.config("b");
+    if let Some(cluster) = &mut config.cluster {
+        cluster.follow_every = Duration::from_secs(3600);
+        cluster.stale_after = Duration::ZERO;
+    }
+    let b = RepoManager::open(config).await.unwrap();
+    replicate_all(&b, 1).await;
+    compare_copies(&b).await;
+    for shard in 0..SHARDS {
+        assert!(!b.searched_copy(shard).unwrap().is_stale, "shard {shard}");
+        let copy = b.shard_table()[shard as usize].copy.unwrap();
+        assert!(!copy.is_stale(tokio::time::Instant::now()), "shard {shard}");
+    }
+    a.shutdown().await;
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stale_copy_catches_up_at_its_takeover() {
     let shared = SharedStorage::new();
     let Owner { manager: a, repositories, .. } = shared.owner("a").await;
@@ -252,6 +273,7 @@ async fn a_stale_copy_catches_up_at_its_takeover() {
     settled(&a).await;
     let last = search(&a, "needle count:all");
     assert_eq!(search(&b, "needle count:all").len(), last.len() - 1);
+    compare_copies(&b).await;
     assert!(b.searched_copy(shard).unwrap().is_stale);
     drop(a);
     let activated = b.activate_shard(shard, 2, quiet()).await.unwrap();

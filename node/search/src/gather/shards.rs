@@ -249,7 +249,7 @@ impl Selection {
         self.shards.iter().filter(|one| one.role != Role::Replica).map(|one| one.shard).collect()
     }
 
-    /// A copy is reported as stale if it is too old, or if it could not be compared with the catalog.
+    /// A copy is reported if it could not be compared with the catalog, or if it differs from the catalog and is old.
     fn finish(mut self, table: &[ShardEntry], are_compared: bool) -> LocalShards {
         self.retain_open(table);
         let (mut old, now) = (self.without_replicas(), Instant::now());

@@ -146,6 +146,7 @@ impl LastComparison {
         let Some(copy) = self.copies.get_mut(&shard) else { return Ok(true) };
         let follows = || cluster.held(shard).is_some_and(|held| is_unreconciled(&held));
         if cluster.searched_copy(shard).is_none() || inner.index.shard(shard).is_none() {
+            note_agreement(cluster, shard, false);
             return Ok(false);
         }
         let now = self.counters.get(&shard).copied().unwrap_or_default();
@@ -170,9 +171,7 @@ impl LastComparison {
             Some(records) => compare_records(inner, &turn, records).await?,
             None => compare_all(inner, &turn, shard).await?,
         };
-        if let Some(held) = cluster.held(shard) {
-            held.change_copy_state(|state| state.note_comparison(agrees));
-        }
+        note_agreement(cluster, shard, agrees);
         if !follows() {
             return Ok(false);
         }
@@ -199,6 +198,12 @@ fn explain_attributes(
     changed.all(|id| {
         ids.contains(&id) || visibility.is_unindexed(id) || snapshot.description(id).is_none()
     })
+}
+
+fn note_agreement(cluster: &Shards, shard: u32, agrees: bool) {
+    if let Some(held) = cluster.held(shard) {
+        held.change_copy_state(|copy| copy.agrees = agrees);
+    }
 }
 
 fn note_change(cluster: &Shards, shard: u32) {
