@@ -24,8 +24,10 @@ use crate::manager::visibility::tables::Visibility;
 use crate::repository::State;
 use crate::shards::{ShardHandle, Shards};
 
-/// How long a search of copies waits for the catalog.
+/// How long a search waits for a comparison if it can leave its copies to their owners.
 const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long it waits otherwise, as its answer would be incomplete. Many takeovers at once slow a comparison down.
+const LAST_RESORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum interval of comparisons while the catalog changes.
 const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// While nothing changes, the interval doubles up to this multiple.
@@ -34,15 +36,16 @@ const IDLE_FACTOR: u32 = 16;
 #[boxed]
 impl RepoManager {
     /// Compares copies with the catalog, so that [`Self::outdated`] is up to date, and returns whether that succeeded in
-    /// time. With `fails_fast`, returns false at once after a failure, until a comparison in the background
-    /// succeeds.
+    /// time. With `fails_fast`, waits less, and returns false at once after a failure, until a comparison in the
+    /// background succeeds.
     pub async fn compare_for_search(&self, fails_fast: bool) -> bool {
         let Some(cluster) = &self.inner.cluster else { return true };
         let comparisons = &self.inner.comparisons;
         if fails_fast && comparisons.is_failing.load(Ordering::Relaxed) {
             return false;
         }
-        let compared = timeout(CATALOG_TIMEOUT, compare_with_catalog(&self.inner, cluster)).await;
+        let patience = if fails_fast { CATALOG_TIMEOUT } else { LAST_RESORT_TIMEOUT };
+        let compared = timeout(patience, compare_with_catalog(&self.inner, cluster)).await;
         let has_failed = !matches!(compared, Ok(Ok(())));
         if !comparisons.is_failing.swap(has_failed, Ordering::Relaxed) && has_failed {
             tracing::debug!(?compared, "a search cannot compare replicas with the catalog");
@@ -158,6 +161,13 @@ impl LastComparison {
             copy.agreed.filter(|at| at.deletions == now.deletions && at.changes <= now.changes);
         let Some(open) = inner.index.shard(shard) else { return Ok(false) };
         let described = open.description_changes().end();
+        let is_unchanged =
+            since == Some(now) && explain_attributes(&inner.visibility, &[], &open, copy.described);
+        // A takeover holds the turn during its own queries, for which searches need not wait.
+        if is_unchanged && !follows() {
+            note_agreement(cluster, shard, true);
+            return Ok(false);
+        }
         let turn = inner.reconciler.turn(Some(shard)).await;
         let changed = match since {
             Some(since) if since == now => Some(Vec::new()),
