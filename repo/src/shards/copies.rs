@@ -139,6 +139,7 @@ pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
         if let Some(is_current) = copy.unwrap_or(Some(false)) {
             return is_current;
         }
+        held.awaited.notify_one();
         if tokio::time::timeout_at(asked + CATCH_UP_TIMEOUT, followed).await.is_err() {
             return false;
         }

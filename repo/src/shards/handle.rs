@@ -47,6 +47,8 @@ pub struct ShardHandle {
     copied: Mutex<Option<CopyState>>,
     /// Held from the start of a takeover or a stand-in until its download or its end.
     opening: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Notified by reads that wait for an upload which the copy lacks.
+    pub(super) awaited: Notify,
     /// Cancels a running poll or download.
     pub(crate) stop: Notify,
     /// Set while this is the shard's current handle. Locked before `state` and `copied`.
@@ -89,6 +91,7 @@ impl ShardHandle {
             check_at: Mutex::new(Instant::now() + super::uploads::LOSS_CHECK_INTERVAL),
             copied: Mutex::default(),
             opening: Mutex::default(),
+            awaited: Notify::new(),
             stop: Notify::new(),
             table: Mutex::default(),
         }

@@ -57,8 +57,10 @@ pub async fn activate(
     });
     held.change_copy_state(|copy| copy.awaits_takeover = true);
     shards.hold(held.clone());
+    // Reads that wait for a poll of the copy now wait for the takeover.
+    shards.followed.notify_waiters();
     let copied_under = copy.map_or(epoch, |copy| copy.epoch);
-    held.set_opening(shards.turns.opening().await);
+    held.set_opening(shards.turns.takeover(&held).await);
     let taken_over = take_over(backend, shards, &held, progress).await;
     if let Err(error) = &taken_over {
         disk_copy::search_after(backend, shards, &held, error).await;

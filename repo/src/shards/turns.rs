@@ -8,6 +8,8 @@ use super::ShardHandle;
 
 /// Takeovers that fence, open or reconcile their shard at the same time.
 const OPENINGS: usize = 32;
+/// Further takeovers of shards that a read waits for.
+const URGENT_OPENINGS: usize = 8;
 const DEFAULT_DOWNLOADS: usize = 4;
 /// A download of at most this size does not queue behind large ones.
 const SMALL_DOWNLOAD_BYTES: u64 = 16 << 20;
@@ -15,14 +17,19 @@ const SMALL_DOWNLOAD_BYTES: u64 = 16 << 20;
 /// Turns are given in the order of their requests. The semaphores are never closed.
 pub(crate) struct Turns {
     openings: Arc<Semaphore>,
+    urgent_openings: Arc<Semaphore>,
     downloads: OnceLock<Semaphore>,
     is_stopped: watch::Sender<bool>,
 }
 
 impl Turns {
     pub(super) fn new() -> Self {
-        let openings = Arc::new(Semaphore::new(OPENINGS));
-        Self { openings, downloads: OnceLock::new(), is_stopped: watch::Sender::new(false) }
+        Self {
+            openings: Arc::new(Semaphore::new(OPENINGS)),
+            urgent_openings: Arc::new(Semaphore::new(URGENT_OPENINGS)),
+            downloads: OnceLock::new(),
+            is_stopped: watch::Sender::new(false),
+        }
     }
 
     /// Sets the number of concurrent downloads, unless one has begun.
@@ -32,6 +39,20 @@ impl Turns {
 
     pub(super) async fn opening(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.openings).acquire_owned().await.ok()
+    }
+
+    /// Like [`Self::opening`], but passes the queue once a read waits for the shard. A copy follows no uploads during its
+    /// takeover, so only that brings the last pushes of the former owner.
+    pub(super) async fn takeover(&self, held: &ShardHandle) -> Option<OwnedSemaphorePermit> {
+        let urgent = async {
+            held.awaited.notified().await;
+            Arc::clone(&self.urgent_openings).acquire_owned().await.ok()
+        };
+        tokio::select! {
+            biased;
+            turn = self.opening() => turn,
+            turn = urgent => turn,
+        }
     }
 
     /// Gives up a shard's turn to be opened, and waits for its turn to download `bytes`.
@@ -54,5 +75,23 @@ impl Turns {
     pub(super) async fn stopped(&self) {
         // This cannot fail, as the sender lives as long as `self`.
         let _ = self.is_stopped.subscribe().wait_for(|is_stopped| *is_stopped).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_takeover_passes_the_queue_once_a_read_waits_for_it() {
+        let turns = Turns::new();
+        turns.openings.forget_permits(OPENINGS);
+        let held = ShardHandle::new(0, 1);
+        let mut takeover = Box::pin(turns.takeover(&held));
+        assert!(takeover.as_mut().now_or_never().is_none());
+        held.awaited.notify_one();
+        assert!(takeover.await.is_some());
     }
 }
