@@ -19,6 +19,8 @@ pub(super) struct Changes {
     pub moved: BTreeMap<ShardId, Duration>,
     /// The newest replicas of each shard that has too many.
     pub successors: BTreeMap<ShardId, Vec<NodeName>>,
+    /// The leaving members, each with the time at which the map first showed that.
+    pub leaving_since: BTreeMap<NodeName, Duration>,
 }
 
 impl Changes {
@@ -33,6 +35,9 @@ impl Changes {
         if std::mem::replace(&mut self.version, map.version()) == map.version() {
             return;
         }
+        let leaving = map.members().iter().filter(|(_, member)| member.leaving);
+        let since = |name: &NodeName| self.leaving_since.get(name).copied().unwrap_or(now);
+        self.leaving_since = leaving.map(|(name, _)| (name.clone(), since(name))).collect();
         self.shards.resize(map.shards().len(), Shard::default());
         let shards = (0u32..).map(ShardId).zip(map.shards().iter().zip(&mut self.shards));
         for (number, (shard, known)) in shards.filter(|(_, (shard, known))| *shard != *known) {

@@ -15,7 +15,8 @@
 //!    fence.
 //!
 //! If a node leaves or returns, and the next owner is a replica with a current copy, the first two steps are left out. The
-//! owner then ends many such moves with one command (`swaps`).
+//! owner then ends many such moves with one command (`swaps`). Shards without a replica get one for this when their owner
+//! leaves.
 
 mod activity;
 mod adapters;

@@ -3,7 +3,8 @@
 //! A move takes three commands for each shard, and the log can have no new kind of command: the previous release must
 //! read it, during an upgrade and after a rollback. But the map already says that a node leaves, or that a shard returns
 //! to a replica. If the successor has a current copy, nothing remains to be agreed. So the owner hands such shards over
-//! unasked, and names their successors in one `Assign`. The leader begins no moves for them.
+//! unasked, and names their successors in one `Assign`. The leader begins no moves for them. If the next owner of a
+//! leaving node's shard has no copy, the leader first makes it a replica, again in one `Assign` for all such shards.
 //!
 //! Nothing but a new epoch cancels an `Assign`, which may be committed long after it timed out. So an owner that has
 //! proposed a swap never resumes its writes under the old epoch, and repeats the proposal instead.
@@ -38,31 +39,17 @@ pub(super) fn successors(
     holdings: &HoldingsView,
 ) -> BTreeMap<ShardId, NodeName> {
     let mut successors = BTreeMap::new();
-    let is_alive = |name: &NodeName| peers.get(name).is_some_and(|peer| peer.alive());
     if map.returning().is_empty() && map.members().values().all(|member| !member.leaving)
-        || holdings.iter().any(|(name, report)| report.has_failure() && is_alive(name))
+        || has_failure(peers, holdings)
     {
         return successors;
     }
     for (number, shard) in (0u32..).map(ShardId).zip(map.shards()) {
-        let Some(owner) = shard.owner.as_ref().filter(|_| shard.moving_to.is_none()) else {
-            continue;
-        };
-        let can_write = holdings.get(owner).is_some_and(|report| report.can_write);
-        if !can_write || !is_alive(owner) {
-            continue;
-        }
+        let Some(owner) = &shard.owner else { continue };
         let is_leaving = !stays(map, owner);
         let can_take = |name: &&NodeName| {
-            // An owner that was killed may still seem alive here, but its last gossip says that it serves the shard.
-            let is_fit = peers.get(*name).is_some_and(|peer| {
-                let is_up = peer.alive() && peer.ready && !peer.suspected && !peer.draining;
-                is_up && !peer.shard_bytes.contains_key(&number)
-            });
-            is_fit
-                && stays(map, name)
-                && holdings.get(*name).is_some_and(|held| held.can_write && held.has_copy(number))
-                && shard.pin.as_ref().is_none_or(|pin| pin == *name || is_leaving && pin == owner)
+            are_fit(map, peers, holdings, number, name)
+                && holdings.get(*name).is_some_and(|held| held.has_copy(number))
         };
         let fit: Vec<&NodeName> = shard.replicas.iter().filter(can_take).collect();
         let returned = map.returns_to(number).filter(|to| fit.contains(to));
@@ -70,6 +57,50 @@ pub(super) fn successors(
         successors.extend(returned.or(in_turn).map(|to| (number, to.clone())));
     }
     successors
+}
+
+/// Returns whether the owner of a shard could swap with `to`, if that were a replica with a current copy.
+pub(super) fn is_possible(
+    map: &ShardMap,
+    peers: &PeersView,
+    holdings: &HoldingsView,
+    number: ShardId,
+    to: &NodeName,
+) -> bool {
+    !has_failure(peers, holdings) && are_fit(map, peers, holdings, number, to)
+}
+
+fn has_failure(peers: &PeersView, holdings: &HoldingsView) -> bool {
+    holdings.iter().any(|(name, report)| report.has_failure() && is_alive(peers, name))
+}
+
+/// Returns whether a shard's owner can hand it over, and `to` can take it.
+fn are_fit(
+    map: &ShardMap,
+    peers: &PeersView,
+    holdings: &HoldingsView,
+    number: ShardId,
+    to: &NodeName,
+) -> bool {
+    let Some(shard) = map.shard(number) else { return false };
+    let Some(owner) = &shard.owner else { return false };
+    let can_write = |name: &NodeName| holdings.get(name).is_some_and(|report| report.can_write);
+    // An owner that was killed may still seem alive here, but its last gossip says that it serves the shard.
+    let is_free = peers.get(to).is_some_and(|peer| {
+        let is_up = peer.alive() && peer.ready && !peer.suspected && !peer.draining;
+        is_up && !peer.shard_bytes.contains_key(&number)
+    });
+    shard.moving_to.is_none()
+        && is_alive(peers, owner)
+        && can_write(owner)
+        && is_free
+        && stays(map, to)
+        && can_write(to)
+        && shard.pin.as_ref().is_none_or(|pin| pin == to || pin == owner && !stays(map, owner))
+}
+
+fn is_alive(peers: &PeersView, node: &NodeName) -> bool {
+    peers.get(node).is_some_and(|peer| peer.alive())
 }
 
 fn stays(map: &ShardMap, node: &NodeName) -> bool {

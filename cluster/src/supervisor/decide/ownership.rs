@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Situation, copies, returns};
 use crate::name::{NodeName, ShardId};
@@ -17,6 +18,10 @@ const BALANCED_AT_ONCE: usize = 8;
 /// How long a new cluster waits for a live node to join, as a multiple of the settling time. The wait is limited, because a
 /// node with a wrong certificate never joins.
 const LONGEST_JOIN: u32 = 5;
+
+/// How long the shards of a leaving node wait for their next owners to get the mirrors too. A swap needs these, whereas a
+/// move needs only the index.
+const MIRROR_PATIENCE: Duration = Duration::from_secs(8);
 
 type Nodes = BTreeMap<NodeName, Node>;
 
@@ -226,8 +231,8 @@ fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
         })
 }
 
-/// Returns the commands for a plan. Shards whose owner cannot hand them over are assigned at once; the others are
-/// moved, at most `room` of them.
+/// Returns the commands for a plan. Shards whose owner cannot hand them over are assigned at once. Those that can be
+/// swapped get their next owner as a replica. The others are moved, at most `room` of them.
 pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<Command> {
     let Situation { map, memory, .. } = situation;
     let can_hand_over = |now: &NodeName| map.members().contains_key(now) && !memory.is_out(now);
@@ -239,7 +244,17 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
             // The owner and the replicas change after the move.
             Some(now) if is_moving && (*now == owner || can_hand_over(now)) => {}
             Some(now) if *now != owner && can_hand_over(now) => {
-                moves.push(Command::BeginMove { shard: number, seen, to: owner });
+                if !awaits_swap(situation, (number, shard), &owner) {
+                    moves.push(Command::BeginMove { shard: number, seen, to: owner });
+                } else if !shard.replicas.contains(&owner) {
+                    let replicas = shard.replicas.iter().cloned().chain([owner]).collect();
+                    assignments.push(Assignment {
+                        shard: number,
+                        seen,
+                        owner: now.clone(),
+                        replicas,
+                    });
+                }
             }
             now => {
                 let replicas =
@@ -252,6 +267,23 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
     }
     moves.truncate(room);
     assign(&assignments).into_iter().chain(moves).collect()
+}
+
+/// Returns whether the owner of a shard leaves, and will [swap](swaps) with `to` once that is a replica with a current copy.
+fn awaits_swap(situation: &Situation, (number, shard): (ShardId, &Shard), to: &NodeName) -> bool {
+    let Situation { map, peers, memory, now, .. } = situation;
+    let holdings = &memory.reports.holdings;
+    let leaving_since =
+        shard.owner.as_ref().and_then(|owner| memory.changes.leaving_since.get(owner));
+    let Some(since) = leaving_since else { return false };
+    let lacks_mirrors =
+        holdings.get(to).is_some_and(|held| held.incomplete_copies.contains(&number));
+    if lacks_mirrors && now.saturating_sub(*since) >= MIRROR_PATIENCE {
+        return false;
+    }
+    // An assignment would end the return to a node that is no replica.
+    let keeps_return = map.returns_to(number).is_none_or(|former| shard.replicas.contains(former));
+    keeps_return && swaps::is_possible(map, peers, holdings, number, to)
 }
 
 fn assign(assignments: &[Assignment]) -> Vec<Command> {

@@ -190,10 +190,19 @@ async fn the_leader_moves_the_shards_of_an_owner_that_cannot_write() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_changes_the_map_a_few_times() {
+    restart_all(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rolling_restart_without_replicas_changes_the_map_a_few_times() {
+    restart_all(1).await;
+}
+
+async fn restart_all(copies: usize) {
     let mut nodes = Nodes::new(256);
     // No node may be taken for dead on a busy machine.
     nodes.rules.heartbeat_timeout = MINUTE;
-    (nodes.rules.copies, nodes.rules.expected_nodes, nodes.reports_holdings) = (2, 3, true);
+    (nodes.rules.copies, nodes.rules.expected_nodes, nodes.reports_holdings) = (copies, 3, true);
     for number in 0..3 {
         nodes.start(number).await;
     }

@@ -175,6 +175,25 @@ fn a_drained_node_keeps_its_copies_until_others_have_theirs() {
 }
 
 #[test]
+fn a_leaving_node_without_replicas_moves_only_the_shards_whose_mirrors_are_late() {
+    let mut disks = Disks::new(3, 24, 1);
+    let owned = disks.world.owned(1);
+    disks.are_downloads_stuck = true;
+    disks.world.map.apply(Command::Leave { node: name(1) });
+    assert_eq!(disks.run(secs(2)), 1);
+    let late = owned[0];
+    let next = disks.world.map.shard(late).unwrap().replicas[0].clone();
+    disks.reports.get_mut(&next).unwrap().incomplete_copies.insert(late);
+    assert_eq!(disks.run(secs(2)), 0);
+    assert_eq!(disks.run(secs(10)), 1);
+    assert_eq!(disks.world.map.shard(late).unwrap().moving_to, Some(next));
+    assert_eq!(disks.world.owned(1), owned);
+    disks.are_downloads_stuck = false;
+    disks.run(secs(2));
+    assert_eq!((disks.world.owned(1), disks.downloads), (Vec::new(), owned.len()));
+}
+
+#[test]
 fn rebalancing_drops_no_replica_before_its_successor_has_the_data() {
     for has_zones in [false, true] {
         let mut disks = Disks::new(2, 16, 2);
@@ -239,8 +258,8 @@ fn no_disk_gets_more_than_it_has_room_for() {
     disks.are_downloads_stuck = true;
     disks.world.map.apply(Command::Leave { node: name(0) });
     disks.run(secs(30));
-    let moving = disks.world.map.shards().iter().filter_map(|shard| shard.moving_to.clone());
-    assert_eq!(moving.collect::<Vec<_>>(), [name(2)]);
+    let next_owners = disks.world.map.shards().iter().flat_map(|shard| shard.replicas.clone());
+    assert_eq!(next_owners.collect::<Vec<_>>(), [name(2)]);
     // Shards that nobody serves may use the space above it.
     disks.world.silence(0);
     disks.run(secs(12));
