@@ -177,6 +177,7 @@ fn a_drained_node_keeps_its_copies_until_others_have_theirs() {
 #[test]
 fn a_leaving_node_without_replicas_moves_only_the_shards_whose_mirrors_are_late() {
     let mut disks = Disks::new(3, 24, 1);
+    disks.world.rules.rebalance = false;
     let owned = disks.world.owned(1);
     disks.are_downloads_stuck = true;
     disks.world.map.apply(Command::Leave { node: name(1) });
