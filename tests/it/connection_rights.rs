@@ -305,6 +305,7 @@ fn a_restriction_covers_every_clone_url() {
     assert!(world.found(&world.lead, "plan").is_empty());
 
     app["private"] = json!(false);
+    world.forge.allow_public_access();
     world.forge.has(&[app]);
     world.poll(&connection);
     soon("everyone finds both", || world.found(&world.lead, "plan") == both);

@@ -6,6 +6,7 @@ mod defaults;
 mod disappearing;
 mod expiry;
 mod former_urls;
+mod internal;
 mod members;
 mod widening;
 
@@ -146,6 +147,7 @@ fn a_private_repository_is_hidden_under_every_name_and_connection() {
 
     let mut public = fixture.repository(3, "acme/app");
     public["private"] = json!(false);
+    fixture.forge.allow_public_access();
     fixture.forge.has(&[public, other]);
     fixture.sync();
     soon("everyone finds it", || fixture.found(&fixture.bob) == ["acme/app", "copy/app"]);
@@ -156,6 +158,7 @@ fn missing_permissions_of_one_repository_affect_no_other() {
     let fixture = Fixture::start(&[]);
     let mut plans = fixture.repository(1, "acme/plans");
     plans["private"] = json!(false);
+    fixture.forge.allow_public_access();
     fixture.forge.has(&[plans.clone()]);
     fixture.connect(&["--permissions", "forge"]);
     soon("Bob finds it", || fixture.found(&fixture.bob) == ["acme/plans"]);

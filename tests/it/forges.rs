@@ -47,6 +47,11 @@ impl Forge {
         }
     }
 
+    /// Answers lists without a credential too. Until then, repositories that are not private count as internal.
+    pub(crate) fn allow_public_access(&self) {
+        self.host.guard("/api/v1/repos/search", Some(""));
+    }
+
     /// Creates a branch whose only difference to `main` is the file `fix.txt` with a word.
     pub(crate) fn add_branch(&self, name: &str, word: &str) {
         self.git.git(&["checkout", "-q", "-b", name]);

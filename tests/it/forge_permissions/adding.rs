@@ -50,6 +50,7 @@ fn a_repository_that_the_forge_has_not_listed_yet_is_not_shown_early() {
     let (app, private) = (fixture.repository(1, "acme/app"), fixture.repository(2, "acme/new"));
     let mut public = fixture.repository(3, "acme/open");
     public["private"] = json!(false);
+    fixture.forge.allow_public_access();
     fixture.shown_to_ann("acme/new");
     // Creates the repository of the wiki, which forges do not list.
     fixture.repository(4, "acme/app.wiki");

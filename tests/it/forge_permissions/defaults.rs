@@ -14,6 +14,7 @@ fn with_both(settings: &[&str]) -> Fixture {
     let fixture = Fixture::start(settings);
     let mut site = fixture.repository(2, "acme/site");
     site["private"] = json!(false);
+    fixture.forge.allow_public_access();
     fixture.forge.has(&[fixture.repository(1, "acme/app"), site]);
     fixture
 }

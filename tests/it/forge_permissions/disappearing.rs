@@ -192,6 +192,7 @@ fn a_connection_without_rights_hides_what_its_forge_has_lost_and_deletes_nothing
     let fixture = Fixture::start(&[]);
     let mut app = fixture.repository(1, "acme/app");
     app["private"] = json!(false);
+    fixture.forge.allow_public_access();
     fixture.forge.has(std::slice::from_ref(&app));
     succeeded(&fixture.guarded.cli(&fixture.bob, &["connect", &fixture.forge.url(), "--wait"]));
     soon("it is found", || fixture.found(ADMINISTRATOR) == ["acme/app"]);

@@ -114,6 +114,7 @@ fn another_forge_cannot_move_a_repository_out_of_its_restriction() {
     // Changes are applied in the order of their ids, so the second repository marks the end of the first change.
     let mut marker = other.repository(2, "acme/marker");
     marker["private"] = json!(false);
+    other.allow_public_access();
     let mut moved = other.repository(1, "acme/mine");
     moved["clone_url"] = json!(other.host.url("mine.git"));
     other.has(&[moved, marker]);
