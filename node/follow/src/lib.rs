@@ -131,6 +131,7 @@ pub struct Forges {
     /// Cached responses of forges, for conditional requests.
     answers: ResponseCache,
     compared_accounts: accounts::Comparisons,
+    unknown_logins: scan::UnknownLogins,
     /// Held while a webhook reads permissions.
     reading_turn: Mutex<()>,
     unsettled: readers::Unsettled,
@@ -167,6 +168,7 @@ impl Forges {
             configured: config.connections.0.clone(),
             answers: ResponseCache::default(),
             compared_accounts: accounts::Comparisons::default(),
+            unknown_logins: scan::UnknownLogins::default(),
             reading_turn: Mutex::default(),
             unsettled: readers::Unsettled::default(),
             asked: Notify::new(),

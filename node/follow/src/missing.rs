@@ -13,7 +13,7 @@ pub(super) fn hides_list(error: &ForgeError) -> bool {
     matches!(error, ForgeError::NotFound { .. } | ForgeError::SignIn { has_login: false, .. })
 }
 
-/// Restricts the repositories that had no readers, and therefore none that expire. It removes nothing, because a
+/// Hides the public and internal repositories; the readers of the others expire. It removes nothing, because a
 /// renamed owner and a proxy without its forge also answer 404.
 pub(super) fn of_hidden_list(
     by: &Connection,
@@ -21,7 +21,7 @@ pub(super) fn of_hidden_list(
 ) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
     known
         .values()
-        .filter(|one| one.connected.public || by.by_forge && one.connected.readers.is_none())
+        .filter(|one| one.connected.public || by.by_forge && !one.is_private())
         .map(|one| (Some(one.clone()), RepositoryStatus::hidden(by, &one.connected)))
         .collect()
 }

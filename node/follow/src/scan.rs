@@ -1,5 +1,6 @@
 //! Queries forges for their repositories, and stores the result in the catalog.
 
+mod claims;
 mod lease;
 mod lists;
 mod pauses;
@@ -7,7 +8,7 @@ mod round;
 mod status;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_access::without_secrets;
@@ -22,6 +23,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub(super) use self::claims::UnknownLogins;
 use self::lease::LEASE;
 pub(super) use self::status::{NewReaders, RESTRICTED, RepositoryStatus};
 use super::budget::SharedBudget;
@@ -263,6 +265,8 @@ struct Scan<'a> {
     /// Results that are stored at the end of the page, or before a pause.
     unstored: Mutex<Vec<(Option<TrackedRepository>, RepositoryStatus)>>,
     stamps: Mutex<Stamps>,
+    /// Whether it has found a repository that is restricted to the forge's accounts.
+    has_internal: AtomicBool,
 }
 
 impl<'a> Scan<'a> {
@@ -285,6 +289,7 @@ impl<'a> Scan<'a> {
             readings,
             unstored,
             stamps: Mutex::default(),
+            has_internal: AtomicBool::new(false),
         })
     }
 
@@ -305,7 +310,11 @@ impl<'a> Scan<'a> {
             self.unstored.lock().push((Some(known), status));
             self.store().await?;
         }
-        self.read_due(address.kind, budget, started).await
+        self.read_due(address.kind, budget, started).await?;
+        if self.has_internal.load(Ordering::Relaxed) {
+            self.look_up_claims().await?;
+        }
+        Ok(())
     }
 
     /// Stores the states of the listed repositories, and takes them out of `known`.
@@ -332,8 +341,7 @@ impl<'a> Scan<'a> {
             // Requests for readers may have to wait, and the page gets old meanwhile. So repositories that need none come
             // first, and then those that have just become private.
             page.repositories.sort_by_key(|repository| {
-                let was_shown =
-                    known.get(&repository.id).is_some_and(|one| one.connected.readers.is_none());
+                let was_shown = known.get(&repository.id).is_some_and(|one| !one.is_private());
                 (self.connection.by_forge && repository.shown_to.has_readers(), !was_shown)
             });
             for listed in page.repositories {

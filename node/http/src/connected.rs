@@ -62,8 +62,7 @@ impl Connected {
         let catalog = call.catalog();
         call.state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await?;
-        let person = call.state.access.reader_on(&call.caller, connection);
-        let reader = catalog.forge_reader(connection, &person).await?;
+        let reader = call.state.access.reader_on(&call.caller, connection).await?;
         all.retain(|one| finds(call, &reader, connection, one, &restrictions));
         Ok(all)
     }

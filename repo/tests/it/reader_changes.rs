@@ -194,11 +194,11 @@ async fn another_node_follows_links_and_no_outdated_id_grants_access() {
         let namesake = Reader { name: "ann".to_owned(), is_login: false };
         let of_first = &node.readers.of[&RepositoryId(Uuid::from_u128(1))];
         assert!(!of_first.admits(&namesake));
-        let reader = catalog.forge_reader(&connection, &namesake).await.unwrap();
+        let reader = catalog.forge_reader(&connection, &namesake, false).await.unwrap();
         assert!(!reader.reads("1", &[]) && !reader.reads("9", &["ann".to_owned()]));
         let twin = Reader { name: "twin".to_owned(), is_login: false };
         assert!(of_first.admits(&twin));
-        let reader = catalog.forge_reader(&connection, &twin).await.unwrap();
+        let reader = catalog.forge_reader(&connection, &twin, false).await.unwrap();
         assert!(reader.reads("1", &[]) && !reader.reads("2", &["twin".to_owned()]));
         let page = catalog.tenant_account_links("t", "ann@example.com", 1).await.unwrap();
         assert!(page.iter().map(|one| one.principal.as_str()).eq(["bob"]));

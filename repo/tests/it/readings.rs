@@ -105,6 +105,44 @@ const OVERDUE: &str = "UPDATE codesearch_connections SET created_at = 0, listed_
     readers_last = 3600000 RETURNING created_at";
 
 #[tokio::test]
+async fn an_internal_repository_is_for_confirmed_accounts_until_it_expires() {
+    let databases = Databases::new().await;
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
+        let mut node = Node::new(catalog.clone()).await;
+        let connection = catalog.connections(None).await.unwrap().remove(0);
+        let claim = |name: &str| {
+            let person = Actor::new(&connection.tenant, name, SignInMethod::OpenId);
+            AccountLink::new(&person, &connection.forge_name(), name, LinkSource::Claim)
+        };
+        for link in [claim("p0").with_account_id(5), claim("p1")] {
+            catalog.link_account(&Actor::local(), &link).await.unwrap();
+        }
+        node.end_poll(None).await;
+        node.store(Reading::of_internal(node.time().await)).await;
+        assert!(node.finds("p0").await && !node.finds("p1").await && !node.finds("p2").await);
+        assert!(catalog.connected(node.connection).await.unwrap()["7"].is_internal);
+        assert_eq!(catalog.claimed_logins(&connection).await.unwrap(), ["p1"]);
+        for (name, has_same_names, reads) in
+            [("p0", false, true), ("p1", false, false), ("p2", false, false), ("p2", true, true)]
+        {
+            let person = Reader { name: name.to_owned(), is_login: true };
+            let reader = catalog.forge_reader(&connection, &person, has_same_names).await.unwrap();
+            assert_eq!(reader.reads("7", &[]), reads, "{name}");
+        }
+
+        catalog.add_doubt(node.connection, &loss_of_p0()).await.unwrap();
+        assert!(node.finds("p0").await);
+
+        run(url, OVERDUE).await;
+        assert!(node.is_told("p0").await && !node.is_told("p2").await);
+        node.end_poll(None).await;
+        assert!(node.is_told("p0").await);
+        node.store(Reading::of_internal(node.time().await)).await;
+        assert!(node.finds("p0").await);
+    }
+}
+
+#[tokio::test]
 async fn an_expired_list_returns_only_with_its_own_reading() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {

@@ -152,8 +152,7 @@ impl Forges {
         };
         let (mut restrictions, mut reader) = (Restrictions::default(), None);
         if let Rights::Of(access, owner) = &rights {
-            let person = access.reader_on(owner, &connection);
-            reader = Some(self.manager.catalog().forge_reader(&connection, &person).await?);
+            reader = Some(access.reader_on(owner, &connection).await?);
             access.refresh_readers().await?;
             restrictions = self.manager.catalog().restrictions(&connection.tenant).await?;
         }

@@ -58,9 +58,10 @@ impl Forges {
         let Some(forge_id) = &change.repository else { return Ok(false) };
         let Some(connection) = self.connection(id).await? else { return Ok(false) };
         let Some(known) = catalog.connected(id).await?.remove(forge_id) else { return Ok(false) };
-        let is_in_doubt = match known.connected.readers {
-            Some(_) => change.may_lose,
-            None => change.is_private && (connection.by_forge || known.connected.public),
+        let is_in_doubt = if known.is_private() {
+            change.may_lose
+        } else {
+            change.is_private && (connection.by_forge || known.connected.public)
         };
         if !is_in_doubt {
             return Ok(false);

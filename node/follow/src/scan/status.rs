@@ -1,5 +1,7 @@
 //! Determines the state of one repository on its forge, including who may read it.
 
+use std::sync::atomic::Ordering;
+
 use aeterna_forge::{Address, ForgeError, ListedRepository, Visibility};
 use aeterna_repo::catalog::readings::Reading;
 use aeterna_repo::catalog::{Connection, ForgeProblem, ForgeRepository, TrackedRepository};
@@ -29,7 +31,7 @@ pub(crate) struct RepositoryStatus {
     pub(crate) now: ForgeRepository,
     /// Why some of the data is missing.
     pub(crate) problem: Option<ForgeProblem>,
-    /// Whether the forge shows the repository to everyone, or to everyone with an account.
+    /// Whether the forge shows the repository to everyone, or a list does not restrict it.
     pub(crate) is_shown: bool,
     /// The clone URLs other than that of `now`; `None` if the forge has not described the repository.
     pub(crate) clone_urls: Option<Vec<String>>,
@@ -88,14 +90,21 @@ impl Scan<'_> {
         may_keep: bool,
     ) -> Result<RepositoryStatus, ScanError> {
         let wanted = self.filter.passes(&listed);
-        let has_readers = listed.shown_to.has_readers();
+        // A list has no accounts. It gives this visibility to the repositories that it does not restrict.
+        let is_internal = listed.shown_to == Visibility::Accounts && !is_list(self.connection);
+        let has_readers = listed.shown_to.has_readers() || is_internal;
         let (mut readers, mut why) = (NewReaders::Nobody, None);
         let is_restricted = self.connection.by_forge && has_readers;
         if is_restricted {
             // Readers of a repository that the filter excludes are needed only if someone has added
             // it manually.
             let is_added = |url: &String| self.restrictions.has_repository(url);
-            if wanted || is_added(&listed.url) || listed.clone_urls.iter().any(is_added) {
+            let is_needed =
+                wanted || is_added(&listed.url) || listed.clone_urls.iter().any(is_added);
+            if is_needed && is_internal {
+                readers = NewReaders::Read(Box::new(Reading::of_internal(self.readings.began)));
+                self.has_internal.store(true, Ordering::Relaxed);
+            } else if is_needed {
                 (readers, why) =
                     match self.readings.of(&listed, listed.sets.clone(), may_keep).await? {
                         Some((reading, why)) => (NewReaders::Read(Box::new(reading)), why),

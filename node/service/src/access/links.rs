@@ -7,10 +7,11 @@
 use std::collections::{BTreeSet, HashMap};
 
 use aeterna_access::policy::Resource;
-use aeterna_access::reader::Reader;
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::account_links::UNLINKED_PREFIX;
-use aeterna_repo::catalog::{AccountLink, CatalogError, Connection, LinkSource, forge_name};
+use aeterna_repo::catalog::{
+    AccountLink, CatalogError, Connection, ForgeReader, LinkSource, forge_name,
+};
 
 use super::settings::{read, words};
 use super::{Access, AccessError, SignInFailure};
@@ -61,12 +62,6 @@ impl LinkOptions {
         })
     }
 
-    pub(super) fn reader_on(&self, caller: &Actor, forge: &str) -> Reader {
-        let mut reader = caller.reader();
-        reader.is_login |= self.same_names.contains(forge);
-        reader
-    }
-
     /// Returns what a person without a link is told. It must not depend on repositories, which may be hidden.
     ///
     /// If the name counts as a login and the operator has not set up links, most people need no link. The notice is then
@@ -76,7 +71,8 @@ impl LinkOptions {
         let settings = self.by_forge.get(forge);
         let has_application = settings.is_some_and(|one| one.client_id.is_some());
         let has_claim = settings.is_some_and(|one| one.claim.is_some());
-        let may_match = self.reader_on(caller, forge).is_login && may_be_login(principal, kind);
+        let is_login = caller.reader().is_login || self.same_names.contains(forge);
+        let may_match = is_login && may_be_login(principal, kind);
         if may_match && !has_application && !has_claim && !is_empty {
             return None;
         }
@@ -147,11 +143,15 @@ impl Access {
     }
 
     /// Returns who a caller is among the readers of a connection's forge.
-    pub fn reader_on(&self, caller: &Actor, connection: &Connection) -> Reader {
-        match &self.control {
-            Some(control) => control.links.reader_on(caller, &connection.forge_name()),
-            None => caller.reader(),
-        }
+    pub async fn reader_on(
+        &self,
+        caller: &Actor,
+        connection: &Connection,
+    ) -> Result<ForgeReader, CatalogError> {
+        let forge = connection.forge_name();
+        let has_same_names =
+            self.control.as_ref().is_some_and(|control| control.links.same_names.contains(&forge));
+        self.manager.catalog().forge_reader(connection, &caller.reader(), has_same_names).await
     }
 
     /// Returns the caller for whom a name alone stands: a person, or an issued token if people cannot sign in.

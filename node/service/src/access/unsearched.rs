@@ -18,7 +18,7 @@ impl Access {
         let passes_forge = if matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node) {
             !entry.is_stand_in
         } else {
-            control.readers.links().admits(entry, &control.links.reader_on(caller, &entry.forge))
+            control.readers.links().admits(entry, &caller.reader())
         };
         passes_forge && self.would_find(caller, attributes(entry))
     }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::database::text::{json, shortened};
+use crate::permissions::readings::internal_sets;
 use crate::{Catalog, CatalogError};
 
 row! {
@@ -59,7 +60,16 @@ pub struct TrackedRepository {
     /// Whether `repository` and `issues` have the forge's topics and description; nodes of earlier
     /// versions do not set them.
     pub is_described: bool,
+    /// Whether it is restricted to the accounts of its forge.
+    pub is_internal: bool,
     pub problem: Option<ForgeProblem>,
+}
+
+impl TrackedRepository {
+    /// Returns whether it is restricted to the people whom its forge lists.
+    pub fn is_private(&self) -> bool {
+        self.connected.readers.is_some() && !self.is_internal
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,6 +104,7 @@ impl Decoded for TrackedRepository {
             repository: row.get("repository_id")?,
             issues: row.get("issues_id")?,
             is_described: row.get("is_described")?,
+            is_internal: row.get::<Option<String>>("sets")? == Some(internal_sets()),
             problem: reason.map(|reason| ForgeProblem { reason, missing_since }),
         })
     }
@@ -120,7 +131,7 @@ macro_rules! connected_columns {
     () => {
         "SELECT c.connection_id, o.tenant, o.filter, c.forge_id, c.name, c.url, c.public, c.fork, c.archived, \
          c.topics, c.description, c.pushed, c.wanted, c.readers, r.readers AS issue_readers, c.repository_id, \
-         i.repository_id AS issues_id, c.request, \
+         i.repository_id AS issues_id, c.request, r.sets, \
          c.is_added, c.is_own, c.problem, c.missing_since, (c.failure IS NOT NULL OR o.kind = 'list' \
            OR (a.id IS NULL OR a.topics = c.topics AND a.description = c.description) \
            AND (b.id IS NULL OR b.topics = c.topics AND b.description = c.description)) AS is_described \

@@ -3,7 +3,7 @@
 //! A person has at most one link on each forge, and an account may be linked to several principals. A link holds the
 //! account's id, because a login name can pass to someone else. As in lists of readers, the case of names is ignored.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::names::folded;
@@ -19,6 +19,8 @@ use crate::database::text::check_text;
 use crate::forges::connections::Connection;
 use crate::permissions::restrictions::forge_at;
 use crate::{Catalog, CatalogError, Names, millis};
+
+const IDENTIFYING: &str = "finding the accounts that claims name";
 
 named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +65,7 @@ row! {
         pub principal: String,
         /// See [`forge_name`].
         pub forge: String,
-        /// `None` until the forge lists the login name that a claim gave. The link grants nothing until then.
+        /// `None` until the forge confirms the login name that a claim gave. The link grants nothing until then.
         pub account_id: Option<String>,
         /// The account's name when it was linked, in lower case.
         pub login: String,
@@ -274,6 +276,16 @@ impl Catalog {
         Ok(true)
     }
 
+    /// Returns the login names of the links on a connection's forge that have no id, the newest first.
+    pub async fn claimed_logins(
+        &self,
+        connection: &Connection,
+    ) -> Result<Vec<String>, CatalogError> {
+        let sql = "SELECT login FROM codesearch_account_links \
+             WHERE tenant = $1 AND forge = $2 AND account_id IS NULL GROUP BY login ORDER BY MAX(created_at) DESC, login";
+        self.all(IDENTIFYING, sql, &[&connection.tenant, &connection.forge_name()]).await
+    }
+
     /// Gives each link that has only a login name the id under which a connection lists that name as a reader.
     pub async fn identify_claimed_accounts(
         &self,
@@ -282,12 +294,7 @@ impl Catalog {
         if !connection.by_forge {
             return Ok(());
         }
-        let action = "finding the accounts that claims name";
-        let forge = connection.forge_name();
-        let sql = "SELECT principal, login FROM codesearch_account_links \
-             WHERE tenant = $1 AND forge = $2 AND account_id IS NULL ORDER BY principal";
-        let claimed: Vec<(String, String)> =
-            self.all(action, sql, &[&connection.tenant, &forge]).await?;
+        let claimed = self.claimed_logins(connection).await?;
         if claimed.is_empty() {
             return Ok(());
         }
@@ -296,32 +303,43 @@ impl Catalog {
             .people()
             .filter_map(|one| Some((&one.name, one.account_id.as_ref()?)))
             .collect();
-        let found: Vec<(&String, &String, &String)> = claimed
+        let found: BTreeMap<String, String> = claimed
             .iter()
-            .filter_map(|(principal, login)| Some((principal, login, *ids.get(login)?)))
+            .filter_map(|login| Some((login.clone(), String::clone(ids.get(login)?))))
             .collect();
-        if found.is_empty() {
+        self.record_account_ids(connection, &found).await
+    }
+
+    /// Completes the links on a connection's forge that have only a login name. `ids` are by login name.
+    pub async fn record_account_ids(
+        &self,
+        connection: &Connection,
+        ids: &BTreeMap<String, String>,
+    ) -> Result<(), CatalogError> {
+        if ids.is_empty() {
             return Ok(());
         }
-        let mut tx = self.begin(action).await?;
-        for (principal, login, id) in &found {
-            let sql = "UPDATE codesearch_account_links SET account_id = $5 \
-                 WHERE tenant = $1 AND forge = $2 AND principal = $3 AND login = $4 AND account_id IS NULL";
-            let values: Values =
-                &[&connection.tenant, &forge, &principal.as_str(), &login.as_str(), &id.as_str()];
-            tx.execute(action, sql, values).await?;
+        let forge = connection.forge_name();
+        let mut tx = self.begin(IDENTIFYING).await?;
+        for (login, id) in ids {
+            let sql = "UPDATE codesearch_account_links SET account_id = $4 \
+                 WHERE tenant = $1 AND forge = $2 AND login = $3 AND account_id IS NULL";
+            let values: Values = &[&connection.tenant, &forge, &login.as_str(), &id.as_str()];
+            tx.execute(IDENTIFYING, sql, values).await?;
         }
         tx.announce_links().await?;
         tx.commit().await
     }
 
-    /// Returns how a person is recognised among the readers of a connection's repositories.
+    /// Returns how a person is recognised among the readers of a connection's repositories. `has_same_names` says whether
+    /// people sign in here with their logins on its forge.
     pub async fn forge_reader(
         &self,
         connection: &Connection,
         person: &Reader,
+        has_same_names: bool,
     ) -> Result<ForgeReader, CatalogError> {
-        let name = person.is_login.then(|| person.name.clone());
+        let name = (person.is_login || has_same_names).then(|| person.name.clone());
         let mut reader = ForgeReader { name, stored: HashMap::new() };
         if !connection.by_forge {
             return Ok(reader);
@@ -331,14 +349,16 @@ impl Catalog {
         let link = links.find(|one| one.forge == forge);
         let readers = self.code_readers(connection.id).await?;
         reader.name = reader.name.filter(|_| link.is_none());
-        let id = link.and_then(|link| link.account_id).unwrap_or_default();
+        let id = link.and_then(|link| link.account_id);
+        let has_account = has_same_names || id.is_some();
+        let id = id.unwrap_or_default();
         let logins = self.reader_lists.logins_of(connection.id, &id);
         for (forge_id, names) in readers {
-            let reads = match &reader.name {
+            let is_listed = match &reader.name {
                 Some(name) => names.contains(name),
                 None => logins.iter().any(|login| names.has_account(login, &id)),
             };
-            reader.stored.insert(forge_id, reads);
+            reader.stored.insert(forge_id, is_listed || has_account && names.has_all_accounts());
         }
         Ok(reader)
     }

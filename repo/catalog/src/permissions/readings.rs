@@ -4,6 +4,9 @@
 //! others: teams, groups and organisations, each with a [`SetReading`] of its own. A long list is stored once, however many
 //! repositories and sets have it.
 //!
+//! An *internal* repository is read by every account of its forge. Its reading names only the set [`ALL_ACCOUNTS`], which
+//! is never stored: nodes fill it from the links of people. Nodes of 0.6.0 take it for a missing set, which grants nothing.
+//!
 //! A webhook changes no list. It adds a [`Doubt`], which nodes subtract from every list that was read before it, so it needs
 //! no request to the forge and no reading under way can undo it. An expiry is a doubt too. All times come from
 //! [`Catalog::reading_time`].
@@ -26,8 +29,17 @@ pub use self::expiry::POLL_LEASE;
 pub use self::responses::StoredResponse;
 pub use self::state::{ReadingTimes, StoredReading, StoredReadings};
 use crate::database::sql::{Sql, Transaction};
+use crate::database::text::json;
 use crate::permissions::restrictions::ACTION;
 use crate::{Catalog, CatalogError, ForgeRepository, now};
+
+/// The name of the set that has every account of a forge.
+pub(crate) const ALL_ACCOUNTS: &str = "all-accounts";
+
+/// Returns the value of the column `sets` of an internal repository.
+pub(crate) fn internal_sets() -> String {
+    json(&[ALL_ACCOUNTS])
+}
 
 /// The ids of accounts, if the forge tells them, by login name in lower case.
 pub type Members = BTreeMap<String, Option<u64>>;
@@ -47,6 +59,13 @@ pub struct Reading {
     pub pull_requests: Option<BTreeSet<String>>,
     /// The sets that also read, besides the repository's teams; `None` if the lists have all readers.
     pub sets: Option<Vec<String>>,
+}
+
+impl Reading {
+    /// Returns the reading of an internal repository. It has no source, so it is renewed only with the repository's description.
+    pub fn of_internal(at: i64) -> Self {
+        Self { at, sets: Some(vec![ALL_ACCOUNTS.to_owned()]), ..Self::default() }
+    }
 }
 
 /// The last readers of a repository's code before the forge refused the list. They are told that their answers lack it.

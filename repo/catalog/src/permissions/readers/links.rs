@@ -19,6 +19,8 @@ pub(super) type LinkRow = (String, String, String, Option<String>);
 struct Linked {
     principals: HashSet<String>,
     by_account: HashMap<String, Vec<Arc<Person>>>,
+    /// All people in `by_account`.
+    with_account: List,
     /// Results by the addresses of their inputs, so that repositories with the same readers share one set. Entries last
     /// until the next change of a link, or the next full reload.
     resolved: Mutex<HashMap<usize, Resolved>>,
@@ -66,6 +68,9 @@ impl Links {
             }
             linked.principals.insert(principal);
         }
+        for linked in all.0.values_mut().flat_map(HashMap::values_mut) {
+            linked.with_account = sorted(linked.by_account.values().flatten().cloned());
+        }
         all
     }
 
@@ -82,7 +87,11 @@ impl Links {
         let resolve = |grant: &Grant| {
             let mut grant = Grant { has_same_names, ..grant.clone() };
             if let Some(linked) = linked {
-                grant.list = linked.shared_people(&grant.list);
+                grant.list = if grant.is_for_all_accounts {
+                    Arc::clone(&linked.with_account)
+                } else {
+                    linked.shared_people(&grant.list)
+                };
                 grant.except = grant.except.map(|except| linked.people(&except));
             }
             grant
@@ -98,6 +107,8 @@ pub struct ForgeLinks {
     pub(super) links: Arc<Links>,
     /// Tenant, name and kind of each forge.
     pub(super) forges: Arc<BTreeSet<(String, String, String)>>,
+    /// The forges whose logins people sign in with.
+    pub(super) same_names: Arc<BTreeSet<String>>,
 }
 
 impl ForgeLinks {
@@ -105,13 +116,14 @@ impl ForgeLinks {
         self.forges.iter().any(|(of, ..)| of == tenant)
     }
 
-    /// Returns whether the forge lets a person learn of an entry. `reader` must say whether its name is a login there.
+    /// Returns whether the forge lets a person learn of an entry.
     pub fn admits(&self, entry: &UnsearchedEntry, reader: &Reader) -> bool {
         let linked = self.links.on_forge(&entry.info.tenant, &entry.forge);
+        let has_same_names = self.same_names.contains(&entry.forge);
         entry
             .readers
             .as_ref()
-            .is_none_or(|accounts| Links::resolve(linked, accounts, false).admits(reader))
+            .is_none_or(|accounts| Links::resolve(linked, accounts, has_same_names).admits(reader))
     }
 
     /// Returns the name and the kind of each forge on which a person has no link.

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::lists::{Grant, List, ListPool, Names, digest, find, sorted};
 use super::rows::ConnectedRow;
-use crate::permissions::readings::{Doubt, FormerReaders, Holder};
+use crate::permissions::readings::{ALL_ACCOUNTS, Doubt, FormerReaders, Holder};
 
 /// Name, list, repositories, time and cost.
 pub(crate) type SetRow = (String, Uuid, Option<String>, i64, i64);
@@ -55,6 +55,10 @@ impl OwnLists {
             lists.is_refused = true;
         }
         Some(lists)
+    }
+
+    fn is_internal(&self) -> bool {
+        self.sets.iter().flatten().any(|name| name == ALL_ACCOUNTS)
     }
 
     pub(crate) fn holder<'a>(&self, forge_id: &'a str) -> Holder<'a> {
@@ -110,6 +114,9 @@ impl Sets {
     /// Lists that were read before `valid_from` have expired.
     pub(crate) fn granted(&self, forge_id: &str, own: &OwnLists, valid_from: i64) -> Granted {
         let valid_from = if own.is_refused { i64::MAX } else { valid_from };
+        if own.is_internal() {
+            return self.granted_to_all_accounts(own.read_at, valid_from);
+        }
         let grant = |holder: Holder<'_>, list: &List, read_at: i64| {
             (!list.is_empty()).then(|| self.grant(forge_id, holder, list, read_at, valid_from))
         };
@@ -130,6 +137,18 @@ impl Sets {
         }
     }
 
+    /// Memberships do not matter here, so only a doubt of everything counts, such as an expiry.
+    fn granted_to_all_accounts(&self, read_at: i64, valid_from: i64) -> Granted {
+        let everything = Doubt::of_everything();
+        let is_doubted = self.doubts_since(read_at).iter().any(|(_, doubt)| *doubt == everything);
+        let names = Names(vec![Grant {
+            is_for_all_accounts: true,
+            is_suspended: read_at < valid_from || is_doubted,
+            ..Grant::default()
+        }]);
+        Granted { code: names.clone(), issues: names.clone(), pull_requests: names }
+    }
+
     fn grant(
         &self,
         forge_id: &str,
@@ -147,6 +166,6 @@ impl Sets {
             }
         }
         let except = (!except.is_empty()).then(|| sorted(except.into_iter()));
-        Grant { list: Arc::clone(list), except, is_suspended, has_same_names: false }
+        Grant { list: Arc::clone(list), except, is_suspended, ..Grant::default() }
     }
 }

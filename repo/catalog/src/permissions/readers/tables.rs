@@ -159,7 +159,11 @@ impl ReaderTables {
             self.forges.values().filter(|forge| forge.restricts && reveals_readers(&forge.kind));
         let forges =
             restricting.map(|one| (one.tenant.clone(), one.name.clone(), one.kind.clone()));
-        ForgeLinks { links: Arc::clone(&self.account_links), forges: Arc::new(forges.collect()) }
+        ForgeLinks {
+            links: Arc::clone(&self.account_links),
+            forges: Arc::new(forges.collect()),
+            same_names: Arc::new(self.same_names.clone()),
+        }
     }
 
     /// Returns the repositories that are hidden until the next poll of their forge.

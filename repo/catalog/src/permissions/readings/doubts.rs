@@ -43,7 +43,7 @@ impl Doubt {
         Self { is_direct: true, sets: vec![String::new()], ..Self::default() }
     }
 
-    pub(super) fn of_everything() -> Self {
+    pub(crate) fn of_everything() -> Self {
         Self { is_loss: true, ..Self::of_any_gain() }
     }
 
