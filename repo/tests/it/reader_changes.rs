@@ -130,6 +130,29 @@ async fn private_repositories(catalog: &Catalog, session: &mut Session, count: u
 }
 
 #[tokio::test]
+async fn unfinished_additions_and_first_listings_are_unsearched_after_a_grace_period() {
+    let databases = Databases::new().await;
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
+        let mut session = Session::open(url).await;
+        private_repositories(&catalog, &mut session, 2).await;
+        let names = async |until: i64| {
+            let entries = catalog.unsearched_entries(until).await.unwrap();
+            assert!(entries.iter().all(|entry| entry.readers.is_some()), "{entries:?}");
+            Vec::from_iter(entries.into_iter().map(|entry| entry.info.name))
+        };
+        session.run("UPDATE codesearch_connected SET pending = TRUE, wanted_since = 10, is_added = (forge_id = '0');").await;
+        assert!(names(9).await.is_empty());
+        assert_eq!(names(10).await, ["acme/r1"]);
+
+        session.run("UPDATE codesearch_connected SET pending = FALSE, is_added = TRUE;").await;
+        assert!(names(20).await.is_empty());
+        session.run("UPDATE codesearch_connections SET listed_at = NULL, created_at = 20;").await;
+        assert!(names(19).await.is_empty());
+        assert_eq!(names(20).await, ["acme/"]);
+    }
+}
+
+#[tokio::test]
 async fn pull_requests_follow_their_own_readers_and_their_code() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {

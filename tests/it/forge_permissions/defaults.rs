@@ -77,6 +77,14 @@ fn private_repositories_wait_if_the_credential_may_not_list_their_readers() {
         let shown = guarded.output(&fixture.ann, command);
         assert!(shown.contains("--permissions policies") && !shown.contains("acme/app"), "{shown}");
     }
+    let gate = |query: &str| guarded.cli(&fixture.ann, &["search", "--require-complete", query]);
+    soon("Ann's gate fails, and names nothing", || {
+        let ran = gate("org:acme \"forbidden\"");
+        ran.code == 2
+            && ran.stderr.contains("confirms your access")
+            && !ran.stderr.contains("acme/")
+    });
+    assert_eq!(gate("repo:acme/site \"forbidden\"").code, 1);
     fixture.connect(&["--permissions", "policies"]);
     soon("Bob finds both", || fixture.found(&fixture.bob) == ["acme/app", "acme/site"]);
     assert!(fixture.shown()["waiting"].is_null());

@@ -13,14 +13,26 @@ use crate::{Catalog, CatalogError, Names};
 /// Further entries are not reported. Those that were not added come first.
 const MAX_ENTRIES: i64 = 10_000;
 
+/// Selects the entries with a failure or a problem, those that have waited for their first attempt since `$2`, and the
+/// private ones of connections whose first listing has lasted since then. Each branch has an index.
+///
 /// An entry with `refused_id` was left alone because another repository has its contents.
 const UNSEARCHED: &str = "SELECT c.connection_id, o.tenant, o.url AS forge_url, o.server_path, c.forge_id, c.name, c.url, \
      c.public, c.fork, c.archived, c.topics, c.description, (c.readers IS NOT NULL) AS is_restricted, \
-     (NOT c.is_added AND c.has_failed AND c.refused_id IS NULL) AS is_left_out, \
-     COALESCE(r.requests = 0 AND r.source IS NOT NULL AND r.former_readers IS NULL, FALSE) AS lacks_readers \
-     FROM codesearch_connected c JOIN codesearch_connections o ON o.id = c.connection_id \
+     (NOT c.is_added AND c.refused_id IS NULL AND (c.has_failed OR c.pending AND c.wanted_since <= $2)) AS is_left_out, \
+     (c.readers IS NOT NULL AND o.listed_at IS NULL AND o.created_at <= $2 \
+       OR (c.has_failed OR c.problem IS NOT NULL) \
+       AND COALESCE(r.requests = 0 AND r.source IS NOT NULL AND r.former_readers IS NULL, FALSE)) AS lacks_readers \
+     FROM (SELECT * FROM codesearch_connected WHERE has_failed OR problem IS NOT NULL \
+       UNION ALL SELECT * FROM codesearch_connected \
+         WHERE pending AND NOT is_added AND NOT has_failed AND problem IS NULL AND wanted_since <= $2 \
+       UNION ALL SELECT e.* FROM codesearch_connections w CROSS JOIN codesearch_connected e \
+         WHERE EXISTS (SELECT 1 FROM codesearch_connections WHERE listed_at IS NULL) \
+         AND w.listed_at IS NULL AND w.created_at <= $2 AND e.connection_id = w.id \
+         AND e.is_added AND e.readers IS NOT NULL) c \
+     JOIN codesearch_connections o ON o.id = c.connection_id \
      LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id \
-     WHERE (c.has_failed OR c.problem IS NOT NULL) AND c.wanted AND c.excluded_key IS NULL \
+     WHERE c.wanted AND c.excluded_key IS NULL \
      ORDER BY c.is_added, c.name, c.connection_id LIMIT $1";
 
 row! {
@@ -43,8 +55,8 @@ row! {
     }
 }
 
-/// A repository that its connection could not add, or a stand-in for those whose readers the forge has never listed.
-#[derive(Clone, Debug)]
+/// A repository that its connection has not added, or a stand-in for those whose readers the forge has not listed yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsearchedEntry {
     /// Its id is nil.
     pub info: RepositoryInfo,
@@ -53,21 +65,21 @@ pub struct UnsearchedEntry {
     pub forge: String,
     /// The accounts that may learn of it; `None` if the policies alone decide.
     pub readers: Option<Names>,
-    /// A stand-in is for all readers of the connection's repositories. It has only the name of the owner, so that no
-    /// query reveals more.
+    /// A stand-in is for all readers of the connection's repositories. If none is known, it is for everyone, provided that
+    /// a public repository shows the owner anyway. It has only the name of the owner, so that no query reveals more.
     pub is_stand_in: bool,
 }
 
-impl EntryRow {
-    fn owner(&self) -> &str {
-        self.name.split_once('/').map_or("", |(owner, _)| owner)
-    }
+fn owner_in(name: &str) -> &str {
+    name.split_once('/').map_or("", |(owner, _)| owner)
+}
 
-    fn stand_in(&self, readers: Names) -> UnsearchedEntry {
+impl EntryRow {
+    fn stand_in(&self, readers: Option<Names>) -> UnsearchedEntry {
         let info = RepositoryInfo {
             id: RepositoryId(Uuid::nil()),
             tenant: self.tenant.clone(),
-            name: format!("{}/", self.owner()),
+            name: format!("{}/", owner_in(&self.name)),
             default_branch: None,
             fork: false,
             archived: false,
@@ -79,7 +91,7 @@ impl EntryRow {
             info,
             texts: ForgeTexts::default(),
             forge: forge_below(&self.forge_url, &self.server_path),
-            readers: Some(readers),
+            readers,
             is_stand_in: true,
         }
     }
@@ -108,10 +120,13 @@ impl EntryRow {
 
 #[boxed]
 impl Catalog {
-    pub async fn unsearched_entries(&self) -> Result<Vec<UnsearchedEntry>, CatalogError> {
-        let rows: Vec<EntryRow> = self
-            .all("listing the repositories that were not added", UNSEARCHED, &[&MAX_ENTRIES])
-            .await?;
+    /// Additions and first listings that are merely unfinished are included if they began by `until`.
+    pub async fn unsearched_entries(
+        &self,
+        until: i64,
+    ) -> Result<Vec<UnsearchedEntry>, CatalogError> {
+        let action = "listing the repositories that were not added";
+        let rows: Vec<EntryRow> = self.all(action, UNSEARCHED, &[&MAX_ENTRIES, &until]).await?;
         let mut by_connection: BTreeMap<Uuid, Vec<EntryRow>> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| row.is_left_out || row.lacks_readers) {
             by_connection.entry(row.connection_id).or_default().push(row);
@@ -128,7 +143,15 @@ impl Catalog {
         connection: Uuid,
         rows: Vec<EntryRow>,
     ) -> Result<Vec<UnsearchedEntry>, CatalogError> {
-        let readers_by_id = self.code_readers(connection).await?;
+        // The order is fixed, so that an unchanged catalog gives equal entries.
+        let readers_by_id = BTreeMap::from_iter(self.code_readers(connection).await?);
+        let all_readers = Names::union(readers_by_id.values());
+        let has_readers = all_readers.listed().next().is_some();
+        let public_owners = if !has_readers && rows.iter().any(|row| row.lacks_readers) {
+            self.public_owners(connection).await?
+        } else {
+            HashSet::new()
+        };
         // Another connection may restrict a private repository for which this one applies no permissions.
         let restrictions = match rows.iter().find(|row| !row.public && !row.is_restricted) {
             Some(row) => Some(self.restrictions(&row.tenant).await?),
@@ -137,8 +160,11 @@ impl Catalog {
         let mut owners = HashSet::new();
         let mut entries = Vec::new();
         for row in rows {
-            if row.lacks_readers && owners.insert(row.owner().to_owned()) {
-                entries.push(row.stand_in(Names::union(readers_by_id.values())));
+            let owner = owner_in(&row.name);
+            if row.lacks_readers && owners.insert(owner.to_owned()) {
+                let readers =
+                    if public_owners.contains(owner) { None } else { Some(all_readers.clone()) };
+                entries.push(row.stand_in(readers));
             }
             if !row.is_left_out {
                 continue;
@@ -152,5 +178,13 @@ impl Catalog {
             entries.push(row.into_entry(readers));
         }
         Ok(entries)
+    }
+
+    async fn public_owners(&self, connection: Uuid) -> Result<HashSet<String>, CatalogError> {
+        let sql = "SELECT name FROM codesearch_connected \
+             WHERE connection_id = $1 AND public AND readers IS NULL AND wanted AND is_added";
+        let names: Vec<String> =
+            self.all("listing a forge's public repositories", sql, &[&connection]).await?;
+        Ok(names.iter().map(|name| owner_in(name).to_owned()).collect())
     }
 }

@@ -97,7 +97,7 @@ impl Failures {
             known.in_family.entry(one.code).or_insert(one.id);
         }
         known.unfollowed = catalog.unfollowed().await?;
-        known.unsearched = Arc::new(catalog.unsearched_entries().await?);
+        known.unsearched = Arc::new(catalog.unsearched_entries(until).await?);
         *self.known.lock() = Known { stale: Arc::new(stale), ..known };
         Ok(())
     }

@@ -84,8 +84,8 @@ causes! {
         "these repositories are archived; restore them with `aeterna repo restore`, or exclude them with `-repo:`",
         "{} {is|are} archived; restore {it|them} with `aeterna repo restore{name}`, or exclude {it|them} with `-repo:`";
     NotAdded: RepositoryNotIndexed, Repositories,
-        "a forge lists these repositories, but its connection could not add them; `aeterna connect list` says why",
-        "{} {is|are} on a connected forge, but could not be added; `aeterna connect list` says why";
+        "a forge lists these repositories, but its connection has not added them; `aeterna connect list` shows the progress and errors",
+        "{} {is|are} on a connected forge, but not added yet; `aeterna connect list` shows the progress and errors";
     Stale: IndexStale, Repositories,
         "these repositories may be out of date, as their updates fail; `aeterna repo show` says why",
         "{} may be out of date, as {its|their} updates fail; `aeterna repo show{name}` says why";

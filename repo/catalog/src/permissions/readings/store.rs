@@ -122,12 +122,14 @@ impl Transaction<'_> {
     ) -> Result<(), CatalogError> {
         let sql = "INSERT INTO codesearch_connected \
              (connection_id, forge_id, name, url, public, fork, archived, pushed, wanted, pending, readers, \
-              topics, description, is_new_on_forge) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, \
+              topics, description, wanted_since, is_new_on_forge) \
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $16, \
               EXISTS (SELECT 1 FROM codesearch_connections o WHERE o.id = $1 AND o.listed_at IS NOT NULL)) \
              ON CONFLICT (connection_id, forge_id) DO UPDATE SET name = excluded.name, url = excluded.url, \
              public = excluded.public, fork = excluded.fork, archived = excluded.archived, \
              topics = excluded.topics, description = excluded.description, \
              pushed = excluded.pushed, wanted = excluded.wanted, \
+             wanted_since = CASE WHEN codesearch_connected.wanted THEN codesearch_connected.wanted_since ELSE $16 END, \
              is_new_on_forge = codesearch_connected.is_new_on_forge OR codesearch_connected.pushed = $15, \
              readers = COALESCE(CASE WHEN $14 THEN codesearch_connected.readers END, excluded.readers), \
              failure = CASE WHEN excluded.pending THEN NULL ELSE codesearch_connected.failure END, \
@@ -149,6 +151,7 @@ impl Transaction<'_> {
             &one.description,
             &readers.is_none(),
             &ForgeRepository::NEVER_PUSHED,
+            &now(),
         ];
         let readers: Option<String> =
             self.one("recording a forge's repositories", sql, values).await?;
