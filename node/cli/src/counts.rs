@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use aeterna_node_api::counts::{CountProgress, FIRST_CURSOR, Figure, Row, Trend, lowers_counts};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchNotice, Skipped};
-use aeterna_query::Query;
+use aeterna_query::{About, Query};
 use clap::Args;
 use parking_lot::Mutex;
 use reqwest::Method;
@@ -158,8 +158,9 @@ pub(crate) async fn by_value(
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
     }
-    if args.require_complete && answer.rows().is_empty() && query.names_repositories() {
-        // Only a search refuses a name that no repository has.
+    // Only a search refuses a name that no repository has, or repositories whose issues are not indexed.
+    let needs_search = query.names_repositories() || matches!(query.about(), About::Tickets(_));
+    if args.require_complete && answer.rows().is_empty() && needs_search {
         let strict = [("requireComplete", "true"), ("mode", "exact")];
         let _: IgnoredAny = ask(client, &["search"], query.text(), &strict).await?;
     }

@@ -105,6 +105,15 @@ fn a_refused_fetch_needs_no_grace_period() {
 }
 
 #[test]
+fn a_gate_on_issues_fails_if_they_are_not_indexed() {
+    let (_forge, server) = start();
+    for form in ["--exact", "--count-by=repo"] {
+        let gate = server.cli(&["search", "--require-complete", form, "type:issue forbidden"]);
+        assert!(gate.code == 2 && gate.stderr.contains("acme/app"), "{form}: {gate:?}");
+    }
+}
+
+#[test]
 fn failed_repositories_are_counted_and_leave_the_numbers_of_others_exact() {
     let (forge, server) = start();
     for number in 10..24 {

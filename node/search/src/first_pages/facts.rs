@@ -45,8 +45,12 @@ impl FirstPages {
             && !query.about().is_of_accounts();
         // Pull requests are in the shard of their code, but issues may be in any.
         if is_of_issues && request.shards.is_some() {
-            let Some(names) = self.names_with_issues(&caller.tenant) else { return facts };
-            facts.companions_elsewhere = names;
+            match self.names_with_issues(&caller.tenant) {
+                Some(names) => facts.companions_elsewhere = names,
+                // Naming too many repositories is better than letting a gate pass.
+                None if request.require_complete => {}
+                None => return facts,
+            }
         }
         if is_of_issues || query.searches_pull_requests() {
             facts.code = Some(access.visible(caller, About::Code));
@@ -73,7 +77,7 @@ impl FirstPages {
             let names = names.ok().and_then(Result::ok);
             if names.is_none() {
                 tracing::warn!(
-                    "the catalog does not answer; searches name no repositories without issues"
+                    "the catalog does not answer; only gates name the repositories without issues"
                 );
             }
             (Instant::now(), names.map(|names| Arc::new(HashSet::from_iter(names))))
