@@ -31,15 +31,16 @@ pub(crate) fn matcher(root: &Path) -> Option<IncrementalIgnore> {
 }
 
 /// Returns a test for the paths that `.ignore` and `.rgignore` exclude. These rules apply to committed files too. The paths
-/// need not exist.
+/// need not exist, and those of folders end with `/`.
 pub fn ignored_without_git_in(root: &Path) -> impl FnMut(&[u8]) -> bool + use<> {
     let mut builder = WalkBuilder::new(root);
     builder.hidden(false).git_ignore(false).git_global(false).git_exclude(false);
     builder.current_dir(root).add_custom_ignore_filename(".rgignore");
     let mut rules = builder.build_matchers().pop();
     move |path: &[u8]| {
-        let path = Path::new(OsStr::from_bytes(path));
-        rules.as_mut().is_some_and(|rules| rules.matched(path, false).is_ignore())
+        let is_folder = path.ends_with(b"/");
+        let path = Path::new(OsStr::from_bytes(path.strip_suffix(b"/").unwrap_or(path)));
+        rules.as_mut().is_some_and(|rules| rules.matched(path, is_folder).is_ignore())
     }
 }
 

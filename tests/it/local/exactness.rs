@@ -125,6 +125,19 @@ fn queries_cover_hidden_files_that_are_committed_and_name_the_others() {
 }
 
 #[test]
+fn an_ignore_file_in_a_folder_without_git_hides_nothing_from_a_gate() {
+    let (folder, user) = (tempfile::tempdir().unwrap(), User::new());
+    let root = folder.path();
+    write(root, "a.txt", "hay\n");
+    write(root, ".ignore", "built/\n.cache/\n");
+    write(root, ".cache/b.txt", "hay\n");
+    let gate = |query| user.run(root, &["search", "--local", "--require-complete", query]).code;
+    assert_eq!(gate("absent"), 1);
+    write(root, "built/c.txt", "hay\n");
+    assert_eq!([gate("absent"), gate("absent -path:built/")], [2, 1]);
+}
+
+#[test]
 fn definitions_and_history_are_only_built_for_a_folder_that_a_query_asks_for() {
     let (git, user) = (shop(), User::new());
     let notes = Git::with_files("notes", &[("notes.rs", b"fn noted() {}\n")]);

@@ -43,6 +43,38 @@ pub(super) fn ignore_files_above(path: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     ends.flat_map(move |end| IGNORE_FILES.map(|name| [&path[..end], name.as_bytes()].concat()))
 }
 
+/// Returns the excluded entries that the ignore files of a folder without git hide. Nothing shows who wrote these files,
+/// so they count as committed. This blocks.
+pub(super) fn ignored_without_history(root: &Path, excluded: &BTreeSet<Vec<u8>>) -> Vec<Vec<u8>> {
+    let mut is_ignored = ignored_without_git_in(root);
+    let is_hidden =
+        |path: &[u8]| path.split(|byte| *byte == b'/').any(|name| name.starts_with(b"."));
+    // An ignore file above the folder is the user's own choice.
+    let has_ignore_file = |path: &[u8]| {
+        ignore_files_above(path).any(|place| root.join(OsStr::from_bytes(&place)).is_file())
+    };
+    let mut ignored = Vec::new();
+    for entry in excluded {
+        if is_hidden(entry) || !has_ignore_file(entry) {
+            continue;
+        }
+        let entry = with_final_slash(root, entry);
+        if is_ignored(&entry) {
+            ignored.push(entry);
+        }
+    }
+    ignored
+}
+
+/// Appends `/` to the path of a folder.
+fn with_final_slash(root: &Path, entry: &[u8]) -> Vec<u8> {
+    let mut path = entry.to_vec();
+    if root.join(OsStr::from_bytes(entry)).is_dir() {
+        path.push(b'/');
+    }
+    path
+}
+
 /// Removes the entries that have too many files to be indexed, and returns them. Folders get a final `/`.
 pub(super) fn take_oversized(
     root: &Path,
@@ -50,11 +82,7 @@ pub(super) fn take_oversized(
 ) -> Vec<Vec<u8>> {
     let mut oversized = Vec::new();
     for (entry, _) in paths.iter().filter(|(_, below)| below.is_empty()) {
-        let mut entry = entry.clone();
-        if root.join(OsStr::from_bytes(&entry)).is_dir() {
-            entry.push(b'/');
-        }
-        oversized.push(entry);
+        oversized.push(with_final_slash(root, entry));
     }
     paths.retain(|_, below| !below.is_empty());
     oversized

@@ -53,7 +53,7 @@ pub(crate) struct Version {
     pub(crate) generation: u64,
     files: u64,
     pub(crate) committed: CommittedFiles,
-    /// The committed files and folders that committed ignore files keep out of the index.
+    /// The committed files and folders that committed ignore files keep out of the index. Without git, all count as committed.
     pub(crate) ignored: Vec<Vec<u8>>,
     /// The refs of the folder's repository at that time.
     pub(crate) refs: Option<RefSnapshot>,
@@ -213,12 +213,9 @@ impl WorkingFolder {
         self.with_files(|folder, generation| (generation, self.unlisted_owners(folder)))
     }
 
-    /// Returns the indexed snapshot, unless the committed files that are not listed have changed since. This blocks.
+    /// Returns the indexed snapshot, unless the excluded entries or their committed files have changed since. This blocks.
     pub(crate) fn indexed_with_same_committed_files(&self) -> Option<Arc<Version>> {
         let indexed = self.versions.lock().indexed.clone()?;
-        if indexed.refs.is_none() {
-            return Some(indexed);
-        }
         let excluded = self.files.lock().as_ref().map(excluded_in)?;
         let is_same = indexed.committed.are_current(&self.root, &excluded, self.options.max_bytes);
         is_same.then_some(indexed)
@@ -329,8 +326,14 @@ impl WorkingFolder {
         let oversized = committed_files::take_oversized(&self.root, &mut paths);
         let committed =
             CommittedFiles::examine(&self.root, &excluded, paths, self.options.max_bytes);
-        let mut ignored = committed.ignored(&self.root);
-        if let Some(git) = git.filter(|_| !ignored.is_empty()) {
+        let mut ignored = if git.is_some() {
+            committed.ignored(&self.root)
+        } else {
+            committed_files::ignored_without_history(&self.root, &excluded)
+        };
+        if let Some(git) = git
+            && !ignored.is_empty()
+        {
             // An ignore file that is not committed is the user's own choice.
             let places: BTreeSet<Vec<u8>> =
                 ignored.iter().flat_map(|path| committed_files::ignore_files_above(path)).collect();
