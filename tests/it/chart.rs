@@ -81,7 +81,7 @@ impl Container {
         ServerOptions {
             arguments: self.arguments.iter().skip_while(|one| *one == "serve").map(moved).collect(),
             environment: variables.map(|(name, value)| (name.clone(), moved(value))).collect(),
-            folder: None,
+            ..ServerOptions::default()
         }
     }
 }

@@ -28,6 +28,8 @@ pub(crate) struct ServerOptions {
     pub arguments: Vec<String>,
     pub environment: Vec<(String, String)>,
     pub folder: Option<PathBuf>,
+    /// Keeps the default of `search.stale_after_seconds`, which the harness otherwise turns off.
+    pub has_default_staleness: bool,
 }
 
 impl ServerOptions {
@@ -109,9 +111,10 @@ impl Server {
         let log = log.create(true).append(true).open(log_of(data)).unwrap();
         let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--data"]);
         command.arg(data).args(&options.arguments);
-        command
-            .envs([SEARCH_TIMEOUT, super::NEVER_STALE])
-            .envs(options.environment.iter().cloned());
+        if !options.has_default_staleness {
+            command.envs([super::NEVER_STALE]);
+        }
+        command.envs([SEARCH_TIMEOUT]).envs(options.environment.iter().cloned());
         if let Some(folder) = &options.folder {
             command.current_dir(folder);
         }

@@ -3,6 +3,7 @@
 use aeterna_proto::zoekt::webserver_service_client::WebserverServiceClient;
 use aeterna_proto::zoekt::{SearchRequest, StreamSearchRequest};
 use serde_json::json;
+use sqlx::{Connection, SqliteConnection};
 use tokio::runtime::Runtime;
 use tonic::transport::Endpoint;
 
@@ -84,6 +85,41 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
     forge.host.cut(false);
     succeeded(&server.cli(&["repo", "sync", "acme/app", "--wait"]));
     soon("the gate passes", || gate() == 1);
+}
+
+#[test]
+fn by_default_a_failing_repository_is_stale_after_two_minutes() {
+    let forge = Forge::start();
+    forge.host.change_account("");
+    let data = tempfile::tempdir().unwrap();
+    let options = ServerOptions {
+        has_default_staleness: true,
+        ..ServerOptions::set(&[PLAIN, "indexing.attempts=1"])
+    };
+    let mut server = Server::start_in(data.path(), &options);
+    let url = forge.host.url("app/.git");
+    succeeded(&server.cli(&["repo", "add", &url, "--name", "acme/app", "--wait"]));
+    forge.host.cut(true);
+    assert_ne!(server.cli(&["repo", "sync", "acme/app", "--wait"]).code, 0);
+    let catalog = format!("sqlite://{}", data.path().join("catalog.db").display());
+    // Returns whether a failure was recorded.
+    let backdate_failure = |seconds: i64| {
+        Runtime::new().unwrap().block_on(async {
+            let mut catalog = SqliteConnection::connect(&catalog).await.unwrap();
+            let update = sqlx::query("UPDATE codesearch_failures SET since = since - $1");
+            update.bind(seconds * 1000).execute(&mut catalog).await.unwrap().rows_affected() > 0
+        })
+    };
+    soon("the failure is recorded", || backdate_failure(0));
+
+    // A server reads the failures before its first search.
+    for (seconds, status) in [(0, 1), (120, 2)] {
+        server.stop();
+        assert!(backdate_failure(seconds));
+        server = Server::start_in(data.path(), &options);
+        let gate = server.cli(&["search", "--require-complete", "\"forbidden\""]);
+        assert_eq!(gate.code, status, "after {seconds} s: {gate:?}");
+    }
 }
 
 #[test]
