@@ -60,7 +60,7 @@ impl FirstPages {
 
     fn add_unsearched(&self, access: &Access, caller: &Actor, facts: &mut CatalogFacts) {
         let entries = self.manager.unsearched_entries();
-        for entry in entries.iter().filter(|entry| access.misses(caller, entry)) {
+        for entry in access.missed_by(caller, &entries) {
             let list =
                 if entry.is_stand_in { &mut facts.without_readers } else { &mut facts.not_added };
             Arc::make_mut(list).push((entry.info.clone(), entry.texts.clone()));

@@ -1,6 +1,7 @@
 //! The cache key of a search's first page. It covers everything that the page depends on, so a cached page is never out of date.
 
 use aeterna_index::search::{CatalogFacts, Visible};
+use aeterna_node_api::json;
 use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
@@ -41,10 +42,12 @@ pub(crate) fn key_of(
 
 /// Adds the facts to a key. Returns `None` if the response cannot be cached.
 pub(crate) fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) -> Option<Key> {
+    if !facts.companions_elsewhere.is_empty() || !facts.withheld.is_empty() {
+        return None;
+    }
+    let has_unsearched = !facts.not_added.is_empty() || !facts.without_readers.is_empty();
     let digester = match &facts.code {
-        _ if !facts.companions_elsewhere.is_empty() || !facts.withheld.is_empty() => return None,
-        _ if !facts.not_added.is_empty() || !facts.without_readers.is_empty() => return None,
-        None if facts.stale.is_empty() => return Some(key),
+        None if facts.stale.is_empty() && !has_unsearched => return Some(key),
         None => Digester::of_release().with("none"),
         Some(Visible::All) => Digester::of_release().with("all"),
         Some(Visible::Only(ids)) => Digester::of_release().with(sets.of_ids(ids)?),
@@ -54,7 +57,12 @@ pub(crate) fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) 
         stale.update(id.0.as_bytes());
         stale.update(remark.as_bytes());
     }
-    let digest = digester.with(key.digest).with(stale.digest128().to_le_bytes()).finish();
+    let digest = digester
+        .with(key.digest)
+        .with(stale.digest128().to_le_bytes())
+        .with(json(&*facts.not_added))
+        .with(json(&*facts.without_readers))
+        .finish();
     Some(Key { digest, ..key })
 }
 
@@ -149,6 +157,28 @@ mod tests {
         |request| request.shards = Some(vec![0, 1_000_000]),
         |request| request.visible = only(0..200_000),
     ];
+
+    #[test]
+    fn repositories_that_were_not_added_change_the_key() {
+        let sets = RepositorySets::default();
+        let listed = |names: &[&str]| {
+            let all = names.iter().flat_map(|name| {
+                Arc::unwrap_or_clone(unindexed(name, NotInIndex::Waiting)).into_values()
+            });
+            Arc::new(Vec::from_iter(all.map(|one| (one.info, one.texts))))
+        };
+        let key = |not_added: &[&str], without_readers: &[&str]| {
+            let facts = CatalogFacts {
+                not_added: listed(not_added),
+                without_readers: listed(without_readers),
+                ..CatalogFacts::default()
+            };
+            with_facts(&sets, Key { kind: Kind::FirstPage, digest: [0; 32] }, &facts).unwrap()
+        };
+        let keys = [key(&[], &[]), key(&["a/b"], &[]), key(&["a/c"], &[]), key(&[], &["a/b"])];
+        assert!(keys.contains(&key(&["a/b"], &[])));
+        assert_eq!(HashSet::from(keys).len(), 4);
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_key_has_everything_that_a_page_depends_on() {

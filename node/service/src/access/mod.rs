@@ -75,6 +75,7 @@ pub use self::request_resource::request_resource;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
+use self::unsearched::MissedEntries;
 use self::visitors::Visitors;
 use crate::config::suggestion;
 
@@ -97,6 +98,7 @@ struct Control {
     visible: VisibleSets,
     withheld: VisibleSets,
     visible_accounts: VisibleAccounts,
+    missed: MissedEntries,
     /// `None` unless callers may read without a sign-in.
     visitors: Option<Visitors>,
     trusted_proxies: Networks,

@@ -109,6 +109,7 @@ impl Access {
             withheld: VisibleSets::new(cache.clone()),
             visible: VisibleSets::new(cache),
             visible_accounts: VisibleAccounts::default(),
+            missed: Default::default(),
             visitors,
             trusted_proxies: config.trusted_proxies.clone(),
             limits: Limits::new(config),

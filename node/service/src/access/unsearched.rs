@@ -1,14 +1,59 @@
 //! Decides who learns of the repositories that a forge lists and searches do not cover.
 
-use aeterna_access::policy::RepositoryAttributes;
+use std::sync::{Arc, Weak};
+
+use aeterna_access::policy::{PerActor, PolicyEvaluator, RepositoryAttributes};
 use aeterna_access::{Actor, SignInMethod};
-use aeterna_repo::catalog::UnsearchedEntry;
+use aeterna_repo::catalog::{ForgeLinks, UnsearchedEntry};
 
 use super::Access;
 
+/// For each caller, whether they miss each of the entries.
+pub(super) type MissedEntries = PerActor<Basis, Arc<[bool]>>;
+
+/// The inputs of the decisions, which are compared by their addresses.
+pub(super) struct Basis {
+    entries: Weak<Vec<UnsearchedEntry>>,
+    policies: Weak<PolicyEvaluator>,
+    links: ForgeLinks,
+}
+
+impl PartialEq for Basis {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries.ptr_eq(&other.entries)
+            && self.policies.ptr_eq(&other.policies)
+            && self.links.is_same_as(&other.links)
+    }
+}
+
 impl Access {
-    /// Returns whether a caller's answers lack an entry that they would otherwise cover.
-    pub fn misses(&self, caller: &Actor, entry: &UnsearchedEntry) -> bool {
+    /// Returns the entries that a caller's answers lack, and would otherwise cover.
+    pub fn missed_by<'a>(
+        &self,
+        caller: &Actor,
+        entries: &'a Arc<Vec<UnsearchedEntry>>,
+    ) -> Vec<&'a UnsearchedEntry> {
+        if entries.is_empty() {
+            return Vec::new();
+        }
+        let decide =
+            || -> Arc<[bool]> { entries.iter().map(|entry| self.misses(caller, entry)).collect() };
+        let decisions = match self.control_of(caller) {
+            Some(control) => {
+                let basis = Basis {
+                    entries: Arc::downgrade(entries),
+                    policies: Arc::downgrade(&control.policies.now()),
+                    links: control.readers.links(),
+                };
+                control.missed.get(caller, basis, |_, _| decide())
+            }
+            None => decide(),
+        };
+        let decided = entries.iter().zip(decisions.iter());
+        decided.filter(|(_, is_missed)| **is_missed).map(|(entry, _)| entry).collect()
+    }
+
+    fn misses(&self, caller: &Actor, entry: &UnsearchedEntry) -> bool {
         if entry.info.tenant != caller.tenant || caller.is_visitor() {
             return false;
         }

@@ -97,7 +97,12 @@ impl Failures {
             known.in_family.entry(one.code).or_insert(one.id);
         }
         known.unfollowed = catalog.unfollowed().await?;
-        known.unsearched = Arc::new(catalog.unsearched_entries(until).await?);
+        let unsearched = catalog.unsearched_entries(until).await?;
+        // Decisions about an unchanged list stay cached by its address.
+        known.unsearched = self.unsearched();
+        if *known.unsearched != unsearched {
+            known.unsearched = Arc::new(unsearched);
+        }
         *self.known.lock() = Known { stale: Arc::new(stale), ..known };
         Ok(())
     }

@@ -112,6 +112,11 @@ pub struct ForgeLinks {
 }
 
 impl ForgeLinks {
+    /// Returns false if the two may differ.
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.links, &other.links) && self.forges == other.forges
+    }
+
     pub fn has_forges(&self, tenant: &str) -> bool {
         self.forges.iter().any(|(of, ..)| of == tenant)
     }
