@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at, sleep, timeout};
 
 use crate::gate::{SIGN_IN, caller_of};
-use crate::projects::OpenProject;
+use crate::projects::{ChangeDetection, OpenProject};
 use crate::server::LocalServer;
 
 /// Time limit for receiving a request, and for sending a reply.
@@ -196,7 +196,7 @@ async fn index(
 ) -> Result<OpenProject, String> {
     server.forget_if_misplaced(root).await.map_err(|error| server.failure(root, error))?;
     server
-        .open_project(root, for_queries, |folder| {
+        .open_project(root, for_queries, ChangeDetection::Watcher, |folder| {
             waiting.lock().repositories.push(folder.repository());
         })
         .await

@@ -14,6 +14,7 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 
+use crate::projects::ChangeDetection;
 use crate::server::LocalServer;
 use crate::sessions::Session;
 
@@ -61,10 +62,11 @@ pub(crate) async fn admit(
         return next.run(request).await;
     }
     let busy = server.busy();
-    let project = match server.open_project(&session.root, true, |_| {}).await {
-        Ok(project) => project,
-        Err(reason) => return refuse(Problem::unavailable("index-failed", reason)),
-    };
+    let project =
+        match server.open_project(&session.root, true, ChangeDetection::Stamps, |_| {}).await {
+            Ok(project) => project,
+            Err(reason) => return refuse(Problem::unavailable("index-failed", reason)),
+        };
     let ids: HashSet<_> = project.folders.iter().map(|(_, folder)| folder.repository()).collect();
     // Commands have waited for definitions on the socket.
     let until = Instant::now() + SYMBOLS_WAIT;

@@ -16,7 +16,7 @@ use aeterna_node_control::IndexedFolder;
 use aeterna_repo::ManagerError;
 use aeterna_repo::manager::{UpdateError, WorkingFolder};
 use aeterna_repo_folder::{FolderError, Options, Unlisted, project_of};
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
@@ -37,6 +37,14 @@ const REST_FACTOR: u32 = 10;
 const LONGEST_REST: Duration = Duration::from_secs(30);
 /// Time for which a directory is not tried again after a failure, if listing it was slow.
 const FAILURE_REST: Duration = Duration::from_secs(600);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ChangeDetection {
+    /// Suffices to prepare a project, because each HTTP request compares the stamps.
+    Watcher,
+    /// Also finds the writes that the watcher misses, by comparing the stamps of all files.
+    Stamps,
+}
 
 const REMOVED: &str = "it was removed from the cache meanwhile; try again";
 
@@ -129,10 +137,18 @@ impl LocalServer {
         &self,
         root: &Path,
         for_queries: bool,
+        detection: ChangeDetection,
         started: impl Fn(&Arc<WorkingFolder>),
     ) -> Result<OpenProject, String> {
         for _ in 0..MAX_ATTEMPTS {
             let mut folders = self.folders_of(root).await?;
+            if detection == ChangeDetection::Stamps {
+                let comparisons = folders.iter().map(|(_, folder)| {
+                    let folder = Arc::clone(folder);
+                    spawn_blocking(move || folder.compare_stamps(&[]))
+                });
+                try_join_all(comparisons).await.map_err(|error| cannot_index(root, &error))?;
+            }
             // All requests take the locks in the same order.
             folders.sort_by_key(|(_, folder)| folder.repository());
             let (mut reading, mut writing) = (Vec::new(), Vec::new());

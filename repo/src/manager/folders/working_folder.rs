@@ -209,7 +209,6 @@ impl WorkingFolder {
 
     /// Returns the generation of the files, and a `CODEOWNERS` that is none of them. Its changes start no generation.
     pub(crate) fn state(&self) -> Result<(u64, Option<OwnersFile>), FolderError> {
-        self.compare_stamps(&[]);
         self.with_files(|folder, generation| (generation, self.unlisted_owners(folder)))
     }
 

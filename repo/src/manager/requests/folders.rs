@@ -174,7 +174,8 @@ impl RepoManager {
 
     /// Waits until the text of every change that was finished before this call is indexed. With `as_default`, the folder
     /// also becomes the default branch, and the history is that of its repository now. Symbols and history are only
-    /// built after the first such call, as `aeterna grep` does not need them.
+    /// built after the first such call, as `aeterna grep` does not need them. Writes that the watcher misses count only
+    /// after [`WorkingFolder::compare_stamps`].
     pub async fn update_folder(
         &self,
         folder: &Arc<WorkingFolder>,
