@@ -60,7 +60,7 @@ impl From<EncodedActor> for Actor {
         };
         let is_token = matches!(sign_in, SignInMethod::Token(_));
         let entry = roles.iter().find_map(|role| role.strip_prefix(RESERVED));
-        let entry = entry.filter(|_| is_token);
+        let entry = if is_token { entry } else { None };
         // An unreadable entry becomes the empty list, which allows nothing.
         let restrictions = entry.map(|json| serde_json::from_str(json).unwrap_or_default());
         roles.retain(|role| !role.starts_with(RESERVED));

@@ -46,7 +46,7 @@ impl SignInError {
         match self {
             Self::Refused { code, .. } => IMPERSONAL_CODES.contains(&code.as_str()),
             Self::Provider(_) | Self::ClientSecret { .. } | Self::Randomness(_) => true,
-            // The clocks differ.
+            // A new token is outside its lifetime only if the provider's clock differs from ours.
             Self::Token(TokenRefusal::Expired | TokenRefusal::NotYetValid) => true,
             Self::Token(_) | Self::StateMismatch | Self::TimedOut => false,
         }

@@ -145,7 +145,7 @@ fn folded_literal(literal: &Value) -> Option<Value> {
     Some(json!({"Value": lowered(text)}))
 }
 
-/// Folds all comparisons in an expression, of which it is unknown whether they restrict.
+/// Folds all comparisons in an expression, where each may either restrict or permit.
 fn folded_throughout(expression: &Value) -> Value {
     if let Some(folded) = folded_comparison(expression) {
         return folded.expression;

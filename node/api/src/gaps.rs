@@ -97,7 +97,7 @@ impl Skipped {
         }
     }
 
-    /// Returns whether the gap counts files of which the index lacks something.
+    /// Returns whether the gap counts files that are not wholly indexed.
     pub fn counts_omitted_files(&self) -> bool {
         let is_count =
             |item: &GapItem| matches!(item, GapItem::Omitted { .. } | GapItem::Files { .. });

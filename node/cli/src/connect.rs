@@ -234,8 +234,7 @@ fn print_details(connection: &Connection) -> io::Result<()> {
         ),
         (
             "permissions",
-            Some("those of the forge".to_owned())
-                .filter(|_| connection.permissions == Permissions::Forge),
+            (connection.permissions == Permissions::Forge).then(|| "those of the forge".to_owned()),
         ),
         (
             "configured",

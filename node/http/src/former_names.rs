@@ -46,7 +46,7 @@ pub(crate) async fn list(
         call.catalog().renamed_repositories(&call.caller.tenant, &after, limit + 1).await?;
     let has_more = found.len() > limit as usize;
     found.truncate(limit as usize);
-    let next_cursor = found.last().filter(|_| has_more).map(|last| last.name.clone());
+    let next_cursor = if has_more { found.last().map(|last| last.name.clone()) } else { None };
     let repositories = found.into_iter().map(FormerNames::from).collect();
     Ok(Json(FormerNameList { repositories, next_cursor }))
 }

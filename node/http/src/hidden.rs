@@ -57,7 +57,7 @@ pub(crate) async fn list(
     }
     let has_more = found.len() > limit;
     found.truncate(limit);
-    let next_cursor = found.last().filter(|_| has_more).map(|last| last.id.clone());
+    let next_cursor = if has_more { found.last().map(|last| last.id.clone()) } else { None };
     Ok(Json(HiddenRepositories { repositories: found, next_cursor }))
 }
 

@@ -92,7 +92,9 @@ impl Search<'_> {
             // The best passage for a sentence may be in a file that has all of its words, so no file is left out.
             if is_sentence || (!is_plain && self.is_typed_question()) {
                 self.add_related(&[], &mut answer, asked);
-            } else if let Some(matched) = few.filter(|_| answer.next_cursor.is_none()) {
+            } else if let Some(matched) = few
+                && answer.next_cursor.is_none()
+            {
                 self.add_related(&matched, &mut answer, None);
             }
             Ok(answer)

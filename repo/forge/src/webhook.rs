@@ -89,7 +89,7 @@ pub enum RequestError {
 }
 
 impl Request<'_> {
-    /// Verifies the signature with any of the secrets and parses the message, with what it says about permissions.
+    /// Verifies the signature with any of the secrets and parses the message, including its changes of permissions.
     pub fn read(
         &self,
         kind: Kind,

@@ -252,7 +252,7 @@ impl Model {
         let before = self.stored.record.or(self.stored.hidden);
         let record = Record { renames, is_private, ..before.unwrap_or_default() };
         self.stored.record = (!is_deleted).then_some(record);
-        self.stored.hidden = before.filter(|_| is_deleted);
+        self.stored.hidden = if is_deleted { before } else { None };
     }
 
     /// Returns the repository's results as `name:path`, or its state as `name:state`.

@@ -178,7 +178,8 @@ fn turning_access_control_on_applies_the_permissions_unless_they_were_declined()
 fn an_entry_of_the_configuration_adds_repositories_only_while_it_is_there() {
     let forge = Forge::start();
     let data = tempfile::tempdir().unwrap();
-    let (url, entry) = (forge.url(), format!("connections=[{{url = '{}'}}]", forge.url()));
+    let url = forge.url();
+    let entry = format!("connections=[{{url = '{url}'}}]");
     let app = forge.repository(1, "acme/app");
     forge.has(std::slice::from_ref(&app));
     forge.add_credential(&Server::start_in(data.path(), &ServerOptions::set(&[PLAIN])), "");

@@ -32,7 +32,7 @@ pub struct Encoding {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 enum Kind {
-    /// UTF-8 of which only the line ends are converted.
+    /// UTF-8 that needs only its line ends converted.
     Utf8,
     /// UTF-8 with a byte-order mark.
     Utf8WithBom,

@@ -281,7 +281,8 @@ pub(crate) fn serialized(result: &Finding) -> Vec<u8> {
 pub(crate) fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<Vec<u8>> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
-    let (mut search, mut sent) = (set.run(&request, &AllFields), Vec::new());
+    let mut search = set.run(&request, &AllFields);
+    let mut sent = Vec::new();
     for event in &mut search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));

@@ -413,8 +413,8 @@ impl<W: Write> Printer<W> {
         }
         // Scripts get the whole description.
         let seen: &[u8] = if self.safe { line.text } else { &[] };
-        if let Some(found) =
-            result.dependencies_in(line.number, seen).filter(|_| !self.lines.only_matching)
+        if !self.lines.only_matching
+            && let Some(found) = result.dependencies_in(line.number, seen)
         {
             self.out.write_all(b"\t")?;
             paint(&mut self.out, SOURCE, self.colors, printable(found.as_bytes()).as_bytes())?;

@@ -43,7 +43,7 @@ impl RepoCommands {
     pub(super) async fn restore(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {
         let before = match self.get(repository).await {
             Ok(before) => Some(before),
-            // It may be hidden.
+            // A hidden repository is not found, but can be restored.
             Err(ClientError::Problem(problem)) if problem.status == 404 => None,
             Err(error) => return Err(error.into()),
         };

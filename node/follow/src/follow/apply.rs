@@ -110,7 +110,7 @@ impl Applier {
                 && self.rights.policies_allow(Action::RemoveRepository, attributes_of(repository))
     }
 
-    /// Returns whether a repository's own forge no longer has it. It is then hidden whatever the connection may do.
+    /// Returns whether a repository's own forge no longer has it. It is then hidden regardless of the connection's rights.
     fn reports_loss(&self, pending: &PendingRepository, repository: &Repository) -> bool {
         pending.is_missing && !pending.connected.wanted && pending.is_own && self.serves(repository)
     }

@@ -101,10 +101,11 @@ impl Forges {
         // GitLab also names the visibility of a project that was moved or deleted.
         let has_become_private =
             change.is_private && (!change.may_lose || connection.kind == Kind::Github.as_str());
-        Ok(match has_become_private {
-            true => found.shown_to != Visibility::Members,
-            false => found.name == known.name,
-        })
+        if has_become_private {
+            Ok(found.shown_to != Visibility::Members)
+        } else {
+            Ok(found.name == known.name)
+        }
     }
 
     pub(crate) async fn on_members(

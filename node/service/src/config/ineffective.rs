@@ -20,7 +20,8 @@ pub(crate) fn pod_without_cluster(loaded: &Loaded) -> Option<String> {
 }
 
 pub(super) fn warnings(config: &Config) -> Vec<String> {
-    let (defaults, has_provider) = (Config::default(), config.openid_issuer.0.is_some());
+    let defaults = Config::default();
+    let has_provider = config.openid_issuer.0.is_some();
     let mut all = Vec::new();
     for key in KEYS {
         let needed = match key.name.split_once('.') {

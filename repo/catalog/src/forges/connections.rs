@@ -77,7 +77,7 @@ pub(crate) fn reveals_readers(kind: &str) -> bool {
 }
 
 impl Connection {
-    /// Returns whether people's accounts on the forge decide what they find.
+    /// Returns whether people's accounts on the forge decide which repositories they find.
     pub fn uses_accounts(&self) -> bool {
         self.by_forge && reveals_readers(&self.kind)
     }

@@ -58,7 +58,7 @@ row! {
 /// A repository that its connection has not added, or a stand-in for those whose readers the forge has not listed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsearchedEntry {
-    /// Its id is nil.
+    /// Has the nil id, as no repository exists for it.
     pub info: RepositoryInfo,
     pub texts: ForgeTexts,
     /// The forge's name in links of accounts.

@@ -38,7 +38,7 @@ named_enum! {
 }
 
 impl LinkSource {
-    /// People cannot undo what others have set, since a person without a link may be matched by name.
+    /// People cannot replace links that others have set, since a person without a link may be matched by name.
     pub fn replaces(self, stored: Self) -> bool {
         match self {
             Self::Person => stored == Self::Person,

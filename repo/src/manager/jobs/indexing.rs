@@ -189,7 +189,7 @@ impl Indexer<'_> {
             // Searches of pull requests go by the globs.
             Some(IgnoredFiles::new())
         } else {
-            let known = shard.ignored_files(id).filter(|_| !whole);
+            let known = if whole { None } else { shard.ignored_files(id) };
             Some(self.ignored_in_commits(&objects, &selected, &excluded, known.as_deref())?)
         };
         let is_small = pending.entries <= batches::MAX_FILES;

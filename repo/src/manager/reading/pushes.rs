@@ -355,7 +355,8 @@ impl PushReader {
                 let until = Instant::now() + WALK_TIMEOUT;
                 let log = commit_log(trees, (commit, base), (0, MAX_COMMITS), until)?;
                 let Some(log) = log else { return Ok(()) };
-                let (mut bytes, excluded) = (0, self.excluded());
+                let mut bytes = 0;
+                let excluded = self.excluded();
                 for id in
                     log.commits.iter().filter_map(|one| ObjectId::from_hex(one.id.as_bytes()).ok())
                 {

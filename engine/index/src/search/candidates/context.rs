@@ -121,7 +121,7 @@ impl Planned {
     ) -> Result<Self, SearchFailure> {
         let request = &task.request;
         let parsed = &request.query;
-        let after = request.after_file.as_ref().filter(|_| FilePosition::suits(parsed));
+        let after = if FilePosition::suits(parsed) { request.after_file.as_ref() } else { None };
         if after.is_some() && request.cursor.is_some() {
             return Err(SearchFailure::BadCursor);
         }

@@ -103,7 +103,8 @@ impl ConnectForm {
                 )
             })?,
         };
-        let (stored, mut request) = (&connected.connection, connected.request());
+        let stored = &connected.connection;
+        let mut request = connected.request();
         request.filter = FilterChange {
             include: LINES.edited(&self.include, &stored.filter.include),
             exclude: LINES.edited(&self.exclude, &stored.filter.exclude),

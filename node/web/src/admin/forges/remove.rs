@@ -85,7 +85,8 @@ pub(crate) async fn submit(
 
 /// The other globs stay, so that deleting this one restores the filter.
 async fn exclude_all(visitor: &Visitor, connected: &Connected) -> Result<(), Problem> {
-    let (connection, mut request) = (&connected.connection, connected.request());
+    let connection = &connected.connection;
+    let mut request = connected.request();
     let all = (!is_emptied(connection)).then(|| EVERYTHING.to_owned());
     request.filter.exclude = Some(connection.filter.exclude.iter().cloned().chain(all).collect());
     visitor.post::<Connection>("/api/v1/connections", &request).await.map(drop)

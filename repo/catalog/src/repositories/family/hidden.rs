@@ -192,7 +192,8 @@ impl Catalog {
         }
         tx.count_repositories().await?;
         let is_pull_requests = |member: &&Member| member.kind == Kind::PullRequests;
-        let pull_requests = family.members().find(is_pull_requests).filter(|_| to.is_some());
+        let pull_requests =
+            if to.is_some() { family.members().find(is_pull_requests) } else { None };
         let wholes = [Some(id.0), issues, pull_requests.map(|member| member.id)];
         let topics = to.map(|to| json(&to.topics));
         for member in family.members() {

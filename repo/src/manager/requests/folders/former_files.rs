@@ -1,4 +1,4 @@
-//! Erases the former versions of working folders' files, of which no commit may have a copy.
+//! Erases the former versions of working folders' files, which may exist in no commit.
 //!
 //! A mirror records whether it or the index may have such files, so an erasure that is interrupted is repeated.
 
