@@ -65,7 +65,7 @@ fn request(call: &Call, url: &str) -> Request {
     }
 }
 
-fn answer(call: &Call, reply: &Reply) -> Answer {
+pub(crate) fn answer(call: &Call, reply: &Reply) -> Answer {
     let body = reply.json();
     let found = match call {
         Call::Search { .. } => found(&Read::all_code(), reply, &body),

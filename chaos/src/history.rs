@@ -32,6 +32,9 @@ pub(crate) enum Entry {
     Operation(Operation),
     LongAnswer(LongAnswer),
     Push(Push),
+    Issued(Issued),
+    Revocation(Revocation),
+    CredentialUse(CredentialUse),
     /// A message that the alert's webhook has received at some time.
     Alert(Message),
     /// A fault, from its start until the cluster has recovered.
@@ -41,6 +44,8 @@ pub(crate) enum Entry {
     Green(Disks),
     /// The disks at the end, after the nodes have had time to delete moved shards.
     FinalDisks(Disks),
+    /// The work that a node still lists after the faults have ended, and it has had time to finish.
+    Pending(Pending),
     /// A node's new view of the shard map or of the leader.
     View(View),
     /// A node process that exited unexpectedly.
@@ -207,6 +212,71 @@ pub(crate) struct Push {
     pub(crate) number: u32,
     pub(crate) id: String,
     pub(crate) span: Span,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum SignIn {
+    /// An API token.
+    Token,
+    /// A browser's cookie.
+    Session,
+}
+
+impl SignIn {
+    pub(crate) const ALL: [Self; 2] = [Self::Token, Self::Session];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Token => "token",
+            Self::Session => "session",
+        }
+    }
+}
+
+/// A new credential. The history has its number within the run, and never its secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Issued {
+    pub(crate) credential: u32,
+    pub(crate) sign_in: SignIn,
+    pub(crate) at: Micros,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Revocation {
+    pub(crate) credential: u32,
+    pub(crate) span: Span,
+    pub(crate) is_acknowledged: bool,
+}
+
+/// A search with a credential.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct CredentialUse {
+    pub(crate) credential: u32,
+    pub(crate) node: String,
+    pub(crate) span: Span,
+    pub(crate) admission: Admission,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Admission {
+    Accepted,
+    /// The node says that the credential is not valid.
+    Refused,
+    /// Any other error, such as status 503, or no answer.
+    Failed(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Pending {
+    pub(crate) node: String,
+    pub(crate) at: Micros,
+    pub(crate) work: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use crate::network::Host;
 
 /// The HTTP port of each node, on its host's loopback.
 pub(crate) const PORT: u16 = 8080;
-/// The administrator's token, for a node that a fault starts with access control. The others ignore it.
+/// The administrator token of all nodes.
 pub(crate) const TOKEN: &str = "the-administrator-token-of-a-chaos-run-in-a-private-network";
 /// On loopback, connecting takes this long only if the node accepts no connections.
 const CONNECT: Duration = Duration::from_millis(500);
@@ -25,14 +25,22 @@ pub(crate) struct Request(http::Request);
 pub(crate) struct Reply {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
+    /// The cookie that the response sets, as `NAME=VALUE`.
+    pub(crate) cookie: Option<String>,
 }
 
 impl Request {
+    /// Returns a request with the administrator token.
     pub(crate) fn new(method: &str, target: impl AsRef<str>) -> Self {
-        Self(
-            http::Request::new(method, target.as_ref())
-                .header("Authorization", &format!("Bearer {TOKEN}")),
-        )
+        Self::anonymous(method, target.as_ref()).bearer(TOKEN)
+    }
+
+    pub(crate) fn anonymous(method: &str, target: &str) -> Self {
+        Self(http::Request::new(method, target))
+    }
+
+    pub(crate) fn bearer(self, token: &str) -> Self {
+        Self(self.0.header("Authorization", &format!("Bearer {token}")))
     }
 
     pub(crate) fn headers(self, headers: &[(&str, &str)]) -> Self {
@@ -41,6 +49,10 @@ impl Request {
 
     pub(crate) fn json(self, body: &Value) -> Self {
         Self(self.0.json(body))
+    }
+
+    pub(crate) fn form(self, fields: &str) -> Self {
+        Self(self.0.body("application/x-www-form-urlencoded", fields.as_bytes()))
     }
 
     /// Sends the request from within a host's network namespace to the node that runs there.
@@ -58,7 +70,9 @@ impl Request {
         let begun = Instant::now();
         let mut connection = Connection::open(address, CONNECT.min(within))?;
         let reply = connection.send(&self.0, within.saturating_sub(begun.elapsed()))?;
-        Ok(Reply { status: reply.status, body: reply.body })
+        let cookie = reply.header("set-cookie").and_then(|cookie| cookie.split(';').next());
+        let cookie = cookie.map(str::to_owned);
+        Ok(Reply { status: reply.status, body: reply.body, cookie })
     }
 }
 

@@ -15,6 +15,7 @@ mod network;
 mod node;
 mod observer;
 mod patient;
+mod pending;
 mod plot;
 mod preload;
 mod remotes;
@@ -23,6 +24,7 @@ mod run;
 mod servers;
 mod statistics;
 mod testbed;
+mod users;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

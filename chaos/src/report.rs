@@ -23,9 +23,10 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
         println!("VIOLATION {violation}");
     }
     println!(
-        "{} answers, {} long answers, {} green statuses, {} messages of alerts, {} maps, {} changes of owner: {} violations",
+        "{} answers, {} long answers, {} uses of credentials, {} green statuses, {} messages of alerts, {} maps, {} changes of owner: {} violations",
         verdict.answers,
         verdict.long_answers,
+        verdict.credential_uses,
         verdict.greens,
         verdict.alerts,
         verdict.maps,
@@ -81,14 +82,14 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
         .iter()
         .filter(|entry| matches!(entry, Entry::Fault(fault) if !fault.is_missed))
         .count();
-    let Verdict { answers, long_answers, greens, stepped_back, .. } = verdict;
+    let Verdict { answers, long_answers, credential_uses, greens, stepped_back, .. } = verdict;
     let mut text = format!(
         "# Chaos report: {copies}\n\n\
          `cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{kinds}`, with {SHARDS} shards \
          and a heartbeat timeout of {heartbeat_seconds} s.\n\n\
          Version {version} ran on {cores} cores. The test injected {faults} faults, and found **{} violations**.\n\
-         It checked {answers} answers and {long_answers} long answers of several pages, and compared {greens} green statuses \
-         with the disks.\n\n\
+         It checked {answers} answers, {long_answers} long answers of several pages and {credential_uses} uses of tokens \
+         and sessions, and compared {greens} green statuses with the disks.\n\n\
          In {stepped_back} answers, a new commit was missing although an earlier answer had it. That is allowed until the \
          server\nreports the commit as indexed.\n\n",
         verdict.violations.len()

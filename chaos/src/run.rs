@@ -17,7 +17,7 @@ use crate::faults::{self, Schedule, Step};
 use crate::history::{Entry, Format, clock};
 use crate::servers::Server;
 use crate::testbed::{Plan, SHARDS, Testbed};
-use crate::{Options, final_requests, long_answers, network, observer, report};
+use crate::{Options, final_requests, long_answers, network, observer, pending, report, users};
 
 const READERS: usize = 2;
 const WRITERS: usize = 2;
@@ -115,6 +115,12 @@ fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
             let random = Random::named(options.seed, &client);
             scope.spawn(move || clients::search(testbed, &client, node, random));
         }
+        for node in &testbed.nodes {
+            let random = Random::named(options.seed, &format!("user of {}", node.name));
+            scope.spawn(move || users::search(testbed, node, random));
+        }
+        let random = Random::named(options.seed, "administrator");
+        scope.spawn(move || users::administer(testbed, random));
         for number in 1..=READERS {
             let client = format!("reader-{number}");
             let random = Random::named(options.seed, &client);
@@ -140,6 +146,9 @@ fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
     })?;
     left.remotes.append(&mut testbed.survivors.lock());
     testbed.settle(SETTLE_TIMEOUT)?;
+    // The final syncs would start work that the cluster has forgotten.
+    println!("{} waiting for pending work", clock(testbed.history.now()));
+    pending::record(testbed);
     println!("{} the judge asks", clock(testbed.history.now()));
     final_requests::request_final_state(testbed, &left.remotes, &left.gone);
     final_requests::read_final_disks(testbed)
@@ -149,7 +158,8 @@ fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
     let mut random = Random::named(options.seed, "first");
     let first = options.first.iter().map(|kind| Step::new(*kind, &mut random));
     let (duration, mut scheduled_since) = (Duration::from_secs_f64(options.minutes * 60.0), None);
-    for (number, step) in (1u32..).zip(first.chain(Schedule::new(options.seed, &options.only))) {
+    let schedule = Schedule::new(options.seed, &options.only, options.minutes);
+    for (number, step) in (1u32..).zip(first.chain(schedule)) {
         let is_scheduled = number as usize > options.first.len();
         let since = is_scheduled.then(|| *scheduled_since.get_or_insert_with(Instant::now));
         testbed.pause(step.gap);

@@ -53,6 +53,21 @@ impl Server {
     pub(crate) fn restart(&self, signal: Signal) -> Result<()> {
         let before = self.pid()?;
         self.signal(signal)?;
+        self.wait_for_successor(before, signal)
+    }
+
+    /// Stops the database, and has it started again only after `work`.
+    pub(crate) fn without(&self, work: impl FnOnce()) -> Result<()> {
+        let request = self.pid_file.with_extension("stay-down");
+        let before = self.pid()?;
+        fs::write(&request, "")?;
+        self.signal(Signal::SIGINT)?;
+        work();
+        fs::remove_file(&request)?;
+        self.wait_for_successor(before, Signal::SIGINT)
+    }
+
+    fn wait_for_successor(&self, before: Pid, signal: Signal) -> Result<()> {
         let until = Instant::now() + RESTART_TIMEOUT;
         while self.pid()? == before || TcpStream::connect_timeout(&self.address, CONNECT).is_err() {
             if Instant::now() >= until {

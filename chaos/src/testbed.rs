@@ -12,16 +12,18 @@ use parking_lot::{Mutex, RwLock};
 use serde_json::Value;
 
 use crate::history::{Entry, History, Micros};
-use crate::http::Request;
+use crate::http::{Request, TOKEN};
 use crate::network::{Host, SERVERS};
 use crate::node::Node;
 use crate::remotes::{PART_BYTES, Remote};
 use crate::servers::Server;
+use crate::users::Credentials;
 use crate::{disks, preload};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const PEER_PORT: u16 = 8081;
 const GOSSIP_PORT: u16 = 8082;
+const TOKEN_FILE: &str = "administrator-token";
 pub(crate) const SHARDS: u32 = 24;
 /// Limit of each node's downloads, so that the restore of a large shard takes seconds.
 const DOWNLOAD_KIB_PER_SECOND: u64 = 256;
@@ -49,11 +51,12 @@ pub(crate) struct Testbed {
     pub(crate) indexed: Mutex<BTreeMap<String, Vec<String>>>,
     /// Repositories that were added by faults.
     pub(crate) survivors: Mutex<Vec<Remote>>,
+    pub(crate) credentials: Credentials,
     pub(crate) history: History,
     pub(crate) is_over: AtomicBool,
     /// Set by a fault that makes its own pushes.
     pub(crate) writers_wait: AtomicBool,
-    /// Writers share this lock during each change, so that a fault can wait for the end of their requests.
+    /// Clients share this lock during each change of a repository or credential, so that a fault can wait for the end of their requests.
     pub(crate) writing: RwLock<()>,
 }
 
@@ -62,6 +65,7 @@ impl Testbed {
     pub(crate) fn new(plan: &Plan, database: Server, store: Server) -> Result<Arc<Self>> {
         let history = History::new(&plan.folder.join("history.jsonl"))?;
         let key = write_key(&plan.folder)?;
+        std::fs::write(plan.folder.join(TOKEN_FILE), TOKEN)?;
         let hosts = (1..=plan.nodes).map(Host::new).collect::<Result<Vec<_>>>()?;
         let join: Vec<String> =
             hosts.iter().map(|host| format!("{}:{GOSSIP_PORT}", host.address)).collect();
@@ -84,6 +88,7 @@ impl Testbed {
             receiver: Receiver::start(SERVERS.into())?,
             indexed: Mutex::default(),
             survivors: Mutex::default(),
+            credentials: Credentials::default(),
             history,
             is_over: AtomicBool::new(false),
             writers_wait: AtomicBool::new(false),
@@ -225,6 +230,9 @@ fn environment(
         ("AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", plan.heartbeat_seconds.to_string()),
         ("AETERNA_CLUSTER_PART_BYTES", PART_BYTES.to_string()),
         ("AETERNA_COLD_STORAGE_DOWNLOAD_KIB_PER_SECOND", DOWNLOAD_KIB_PER_SECOND.to_string()),
+        ("AETERNA_ADMIN_TOKEN_FILE", plan.folder.join(TOKEN_FILE).display().to_string()),
+        // With access control, the default would refuse the test's git server.
+        ("AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", "true".to_owned()),
         ("AETERNA_GIT_ALLOW_HTTP", "true".to_owned()),
         ("AETERNA_ALERTS_PRIVATE_HOSTS", SERVERS.to_string()),
         // A long outage must not make a node give up on a repository.

@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The short run of `cargo xtask test`, which is long enough to inject most kinds of faults.
 const SHORT_RUN: [&str; 8] =
-    ["--seed", "4", "--minutes", "2.2", "--replicas", "1", "--first", "no-calls-in"];
+    ["--seed", "4", "--minutes", "1.9", "--replicas", "1", "--first", "no-calls-in,stop-database"];
 /// The run of the soak's stage `chaos`.
 pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
     "chaos",
@@ -36,7 +36,7 @@ pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
     "--minutes=2",
     "--replicas=2",
     "--first=no-fragments,no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out,failover,\
-     hung-disk,hung-leader-disk,wrong-clock,kills-in-a-row,kill-majority",
+     hung-disk,hung-leader-disk,wrong-clock,kills-in-a-row,kill-majority,stop-database",
 ];
 
 const IP: DebianProgram = DebianProgram {
@@ -214,9 +214,10 @@ impl Supervised {
         write_atomically(&self.s3_pid(), self.s3.pid()?)
     }
 
-    /// Restarts PostgreSQL if it has exited. A file beside that of its process id can ask for a change of its data first.
+    /// Restarts PostgreSQL if it has exited. A file beside that of its process id can ask for a change of its data first,
+    /// or keep it down.
     fn revive_postgres(&mut self) -> Result<bool> {
-        if !self.postgres.has_ended()? {
+        if !self.postgres.has_ended()? || self.postgres_pid().with_extension("stay-down").exists() {
             return Ok(false);
         }
         let take_request =

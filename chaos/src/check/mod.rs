@@ -3,6 +3,7 @@
 mod acknowledged;
 mod alerts;
 mod answers;
+mod credentials;
 mod disks;
 mod long_answers;
 mod model;
@@ -11,6 +12,7 @@ mod ownership;
 mod tests;
 
 pub(crate) use self::alerts::watched_since;
+pub(crate) use self::credentials::COPY_DELAY;
 pub(crate) use self::disks::excess;
 use crate::history::{Entry, Micros, clock};
 
@@ -31,6 +33,8 @@ pub(crate) struct Verdict {
     pub(crate) violations: Vec<String>,
     pub(crate) answers: usize,
     pub(crate) long_answers: usize,
+    /// Number of searches with an ordinary token or a session.
+    pub(crate) credential_uses: usize,
     /// Number of green statuses that were compared with the disks.
     pub(crate) greens: usize,
     /// Number of messages that the alert has sent.
@@ -51,12 +55,19 @@ pub(crate) fn judge(entries: &[Entry], rules: Rules) -> Verdict {
     disks::check(entries, &facts, rules, &mut verdict);
     acknowledged::check(entries, &facts, &mut verdict);
     alerts::check(entries, &facts, &mut verdict);
+    credentials::check(entries, &mut verdict);
     ownership::check(entries, &mut verdict);
     for entry in entries {
         match entry {
             Entry::Ended(ended) => {
                 let what = format!("{} ended by itself with {}", ended.node, ended.status);
                 verdict.violation(ended.at, what);
+            }
+            Entry::Pending(pending) => {
+                for work in &pending.work {
+                    let what = format!("at the end {} lists pending work: {work}", pending.node);
+                    verdict.violation(pending.at, what);
+                }
             }
             Entry::Wrong(wrong) => verdict.violation(wrong.at, wrong.what.clone()),
             _ => {}

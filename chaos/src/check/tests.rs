@@ -2,11 +2,13 @@
 
 use aeterna_xtask::workload::{Found, Kind, Message, Read};
 
+use super::credentials::REVOCATION_DELAY;
 use super::disks::MAX_LAG;
-use super::{JUDGE, Rules, Verdict, judge};
+use super::{COPY_DELAY, JUDGE, Rules, Verdict, judge};
 use crate::history::{
-    Answer, Call, Disk, Disks, Ending, Entry, Failover, FaultRecord, Format, Indexed, LongAnswer,
-    Operation, Push, Span, View,
+    Admission, Answer, Call, CredentialUse, Disk, Disks, Ending, Entry, Failover, FaultRecord,
+    Format, Indexed, Issued, LongAnswer, Operation, Outage, Pending, Push, Revocation, SignIn,
+    Span, View,
 };
 use crate::remotes::steady_lines;
 
@@ -415,4 +417,126 @@ fn only_a_lost_event_of_an_alert_may_be_replaced() {
         verdict(&[work(), vec![event("a"), event("b")], failover(25, lost)]).violations.is_empty()
     };
     assert!(is_right(&["a"]) && !is_right(&[]));
+}
+
+const SECOND: u64 = 1_000_000;
+
+fn issued(sign_in: SignIn, at: u64) -> Entry {
+    Entry::Issued(Issued { credential: 1, sign_in, at })
+}
+
+fn revoked(at: u64, is_acknowledged: bool) -> Entry {
+    Entry::Revocation(Revocation { credential: 1, span: span(at - 5, at), is_acknowledged })
+}
+
+fn used(begun: u64, admission: Admission) -> Entry {
+    let node = "node-1".to_owned();
+    let span = span(begun, begun + 5);
+    Entry::CredentialUse(CredentialUse { credential: 1, node, span, admission })
+}
+
+fn unavailable(begun: u64) -> Entry {
+    used(begun, Admission::Failed("503 sign-in-unavailable".to_owned()))
+}
+
+/// Returns a fault that is prepared from second 80, and hits these nodes from second 100 to second 800.
+fn outage(kind: &str, nodes: &[&str]) -> Entry {
+    let ended = 800 * SECOND;
+    let nodes = nodes.iter().map(|node| (*node).to_owned()).collect();
+    let outage = Outage { nodes, span: span(100 * SECOND, ended), answering: ended, green: ended };
+    let Entry::Fault(record) = fault(kind, span(80 * SECOND, ended)) else { unreachable!() };
+    Entry::Fault(FaultRecord { outages: vec![outage], ..record })
+}
+
+#[test]
+fn a_valid_credential_is_never_refused() {
+    let refused = || used(200 * SECOND, Admission::Refused);
+    for sign_in in SignIn::ALL {
+        let new = || issued(sign_in, 99 * SECOND);
+        assert_with_copies(1, &[new(), used(200 * SECOND, Admission::Accepted)], "");
+        assert_with_copies(1, &[new(), refused()], "although it is valid");
+        for kind in ["stop-database", "no-database", "pause"] {
+            let history = [new(), refused(), outage(kind, &["node-1"])];
+            assert_with_copies(1, &history, "although it is valid");
+        }
+        let later = revoked(300 * SECOND, true);
+        assert_with_copies(1, &[new(), refused(), later], "although it is valid");
+        for is_acknowledged in [true, false] {
+            assert_with_copies(1, &[new(), revoked(150 * SECOND, is_acknowledged), refused()], "");
+        }
+    }
+}
+
+#[test]
+fn a_session_may_expire_only_on_the_node_with_the_wrong_clock() {
+    for (sign_in, node, what) in [
+        (SignIn::Session, "node-1", ""),
+        (SignIn::Session, "node-2", "although it is valid"),
+        (SignIn::Token, "node-1", "although it is valid"),
+    ] {
+        let refused = used(200 * SECOND, Admission::Refused);
+        assert_with_copies(1, &[issued(sign_in, 1), refused, outage("wrong-clock", &[node])], what);
+    }
+}
+
+#[test]
+fn a_revoked_credential_is_not_accepted_after_a_second() {
+    let history = |is_acknowledged, after: u64| {
+        let accepted = used(SECOND + after, Admission::Accepted);
+        [issued(SignIn::Token, 1), revoked(SECOND, is_acknowledged), accepted]
+    };
+    assert_with_copies(1, &history(true, REVOCATION_DELAY), "");
+    assert_with_copies(1, &history(true, REVOCATION_DELAY + 1), "although it was revoked");
+    assert_with_copies(1, &history(false, REVOCATION_DELAY + 1), "");
+}
+
+#[test]
+fn only_a_race_with_an_outage_or_a_pause_may_hide_a_revocation() {
+    let wrong = "although it was revoked";
+    for (kind, node, revoked_at, used_at, what) in [
+        ("stop-database-long", "", 91, 750, ""),
+        ("stop-database-long", "", 90, 750, wrong),
+        ("stop-database-long", "", 91, 801, wrong),
+        ("failover", "", 75, 85, ""),
+        ("pause", "node-1", 150, 200, ""),
+        ("pause", "node-2", 150, 200, wrong),
+        ("no-database", "node-1", 150, 200, wrong),
+        ("no-peers", "node-1", 150, 200, wrong),
+    ] {
+        let history = [
+            issued(SignIn::Session, 1),
+            revoked(revoked_at * SECOND, true),
+            used(used_at * SECOND, Admission::Accepted),
+            outage(kind, &[node]),
+        ];
+        assert_with_copies(1, &history, what);
+    }
+}
+
+#[test]
+fn an_outage_of_the_database_alone_keeps_nobody_from_searching() {
+    let wrong = "503 sign-in-unavailable, although only the database was down";
+    let last = 100 * SECOND - COPY_DELAY;
+    let history = |kind: &str, at| {
+        vec![issued(SignIn::Token, at), unavailable(750 * SECOND), outage(kind, &[])]
+    };
+    for kind in ["restart-database", "crash-database", "stop-database", "stop-database-long"] {
+        assert_with_copies(1, &history(kind, last), wrong);
+        assert_with_copies(1, &history(kind, last + 1), "");
+    }
+    assert_with_copies(1, &history("cut-from-servers", 1), "");
+    let after = |earlier: Entry, at| [vec![earlier], history("stop-database", at)].concat();
+    assert_with_copies(1, &after(revoked(SECOND, true), 1), "");
+    // The nodes have had no time to catch up since another fault.
+    let cut = || fault("no-database", span(50 * SECOND, 95 * SECOND));
+    assert_with_copies(1, &after(cut(), 60 * SECOND), "");
+    assert_with_copies(1, &after(cut(), 40 * SECOND), wrong);
+}
+
+#[test]
+fn at_the_end_no_work_is_pending() {
+    let pending = |work| [Entry::Pending(Pending { node: "node-1".to_owned(), at: 900, work })];
+    assert_with_copies(1, &pending(Vec::new()), "");
+    let history = vec!["history has 1 pending".to_owned()];
+    assert_with_copies(1, &pending(history), "node-1 lists pending work: history has 1 pending");
 }

@@ -1,16 +1,14 @@
 //! Starts a node with a wrong clock. The cluster refuses it, but it still reaches the database and the object store.
-//!
-//! Only a node with access control writes the audit log and expires it, so this node gets access control meanwhile.
 
 use std::time::Duration;
 
 use aeterna_testkit::Random;
 use aeterna_xtask::http::escape;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::{lasting, subject};
-use crate::http::{Request, TOKEN};
+use crate::http::Request;
 use crate::node::Node;
 use crate::preload;
 use crate::testbed::Testbed;
@@ -30,9 +28,9 @@ pub(super) fn misdate(
     strike: impl FnOnce(),
 ) -> Result<(usize, String)> {
     let library = preload::clock(&testbed.folder)?;
-    let token_file = testbed.folder.join("administrator-token").display().to_string();
-    std::fs::write(&token_file, TOKEN)?;
     subject::with_probes(testbed, PROBES, |probes| {
+        // A session that this node began two years ago would have expired on all others.
+        let _alone = testbed.writing.write();
         random.shuffle(probes);
         let repository = probes[0].name();
         let place = subject::placement(testbed, &repository)?.owner;
@@ -43,9 +41,6 @@ pub(super) fn misdate(
             victim.start_with(&[
                 ("LD_PRELOAD", &library),
                 ("CHAOS_CLOCK_SECONDS", &offset.to_string()),
-                ("AETERNA_ADMIN_TOKEN_FILE", &token_file),
-                // With access control, the default would refuse the test's git server.
-                ("AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", "true"),
             ])?;
             lasting::wait("the node with the wrong clock has not started", || {
                 victim.cluster().is_some()
@@ -85,19 +80,18 @@ fn records(victim: &Node, other: &Node, repository: &str) -> Result<Vec<String>>
     ensure!(audit["first"].as_u64() <= audit["last"].as_u64(), "the audit log is empty: {audit}");
     let mut records = vec![format!("audit record {}", audit["first"])];
     let events = format!("/api/v1/repos/{}/events?limit=1000", escape(repository));
-    for (node, target, list) in
-        [(victim, "/api/v1/tokens?all=true", "tokens"), (other, &events, "events")]
-    {
-        let answer = send(node, &Request::new("GET", target))?;
-        let items = answer[list].as_array().filter(|items| !items.is_empty());
-        records.extend(
-            items
-                .with_context(|| format!("there are no {list}: {answer}"))?
-                .iter()
-                .map(Value::to_string),
-        );
-    }
+    records.extend(items(other, &events, "events")?.iter().map(Value::to_string));
+    // The rest of a token's record changes with its use.
+    let tokens = items(victim, "/api/v1/tokens?all=true", "tokens")?;
+    records.extend(tokens.iter().map(|token| format!("token {}", token["id"])));
     Ok(records)
+}
+
+fn items(node: &Node, target: &str, list: &str) -> Result<Vec<Value>> {
+    let answer = send(node, &Request::new("GET", target))?;
+    let items = answer[list].as_array().cloned().unwrap_or_default();
+    ensure!(!items.is_empty(), "there are no {list}: {answer}");
+    Ok(items)
 }
 
 fn send(node: &Node, request: &Request) -> Result<Value> {

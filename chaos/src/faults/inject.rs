@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::forge::without_forge;
 use super::lasting::{self, Loss};
 use super::subject::Placement;
-use super::{Kind, Step, clock, failover, majority, restore, sequence};
+use super::{Kind, Step, clock, failover, majority, outage, restore, sequence};
 use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
@@ -142,6 +142,8 @@ impl Fault<'_> {
                 self.testbed.database.restart(Signal::SIGQUIT)?;
                 Ok(Injected::new("the database was stopped at once and is back", &[]))
             }
+            Kind::StopDatabase => self.stop_database(outage::SHORT),
+            Kind::StopDatabaseLong => self.stop_database(outage::LONG),
             Kind::Failover => {
                 let detail = failover::lose_commits(self.testbed, || self.strike())?;
                 Ok(Injected::new(detail, &[]))
@@ -169,14 +171,7 @@ impl Fault<'_> {
             Kind::KillsInARow => self.kills_in_a_row(),
             Kind::KillMajority => self.kill_majority(),
             Kind::KillThenPause => self.kill_then_pause(),
-            Kind::RemoveWhileCutOff => {
-                let owner = lasting::remove_while_cut_off(self.testbed, || self.strike())?;
-                let name = &self.testbed.nodes[owner].name;
-                Ok(Injected::new(
-                    format!("{name} cut off until its repository was removed"),
-                    &[owner],
-                ))
-            }
+            Kind::RemoveWhileCutOff => self.remove_while_cut_off(),
         }
     }
 
@@ -184,6 +179,18 @@ impl Fault<'_> {
         let (victim, detail) =
             lasting::outlast(self.testbed, loss, self.random.clone(), || self.strike())?;
         Ok(Injected::new(detail, &[victim]))
+    }
+
+    fn stop_database(&self, duration: Duration) -> Result<Injected> {
+        let detail =
+            outage::stop_database(self.testbed, duration, self.random.clone(), || self.strike())?;
+        Ok(Injected::new(detail, &[]))
+    }
+
+    fn remove_while_cut_off(&self) -> Result<Injected> {
+        let owner = lasting::remove_while_cut_off(self.testbed, || self.strike())?;
+        let name = self.name(owner);
+        Ok(Injected::new(format!("{name} cut off until its repository was removed"), &[owner]))
     }
 
     fn kill_then_pause(&self) -> Result<Injected> {

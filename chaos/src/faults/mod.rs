@@ -6,6 +6,7 @@ mod forge;
 mod inject;
 mod lasting;
 mod majority;
+mod outage;
 mod restore;
 mod sequence;
 mod subject;
@@ -14,6 +15,9 @@ use aeterna_testkit::Random;
 use clap::ValueEnum;
 
 pub(crate) use inject::inject;
+
+/// A run of at least this length has time for [`Kind::StopDatabaseLong`].
+const LONG_RUN_MINUTES: f64 = 30.0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Kind {
@@ -93,6 +97,10 @@ pub(crate) enum Kind {
     KillsInARow,
     /// SIGKILL of a majority of the voters at once; they return when the other nodes answer completely
     KillMajority,
+    /// The database is down for some seconds, while users search with credentials that they have never used
+    StopDatabase,
+    /// The same for eleven minutes; a run of at least 30 minutes has this once
+    StopDatabaseLong,
 }
 
 impl Kind {
@@ -145,17 +153,25 @@ pub(crate) struct Schedule {
     /// The next deck is the first.
     groups: [Vec<Kind>; 2],
     deck: Vec<Kind>,
+    /// Whether the long outage of the database has yet to be put at the end of the first deck.
+    is_long_outage_due: bool,
 }
 
 impl Schedule {
-    /// Returns the schedule for a seed. An empty `only` selects all kinds.
-    pub(crate) fn new(seed: u64, only: &[Kind]) -> Self {
-        let kinds = match only {
-            [] => Kind::value_variants(),
-            only => only,
-        };
-        let (quick, slow) = kinds.iter().copied().partition(|kind| *kind < Kind::FIRST_SLOW);
-        Self { random: Random::named(seed, "schedule"), groups: [quick, slow], deck: Vec::new() }
+    /// Returns the schedule for a seed. An empty `only` selects all kinds, but the long outage only once in a long run.
+    pub(crate) fn new(seed: u64, only: &[Kind], minutes: f64) -> Self {
+        let mut kinds = only.to_vec();
+        if only.is_empty() {
+            kinds.extend(Kind::value_variants());
+            kinds.retain(|kind| *kind != Kind::StopDatabaseLong);
+        }
+        let (quick, slow) = kinds.into_iter().partition(|kind| *kind < Kind::FIRST_SLOW);
+        Self {
+            random: Random::named(seed, "schedule"),
+            groups: [quick, slow],
+            deck: Vec::new(),
+            is_long_outage_due: only.is_empty() && minutes >= LONG_RUN_MINUTES,
+        }
     }
 }
 
@@ -168,6 +184,9 @@ impl Iterator for Schedule {
             self.groups.reverse();
             self.random.shuffle(&mut self.deck);
         }
+        if std::mem::take(&mut self.is_long_outage_due) {
+            self.deck.insert(0, Kind::StopDatabaseLong);
+        }
         Some(Step::new(self.deck.pop()?, &mut self.random))
     }
 }
@@ -178,9 +197,11 @@ mod tests {
 
     #[test]
     fn a_seed_gives_one_schedule_in_which_every_kind_has_its_turn() {
-        let all = Kind::value_variants().len();
+        let mut repeated = Kind::value_variants().to_vec();
+        repeated.retain(|kind| *kind != Kind::StopDatabaseLong);
+        let all = repeated.len();
         let take = |seed| {
-            let steps = Schedule::new(seed, &[]).take(2 * all);
+            let steps = Schedule::new(seed, &[], 5.0).take(2 * all);
             steps.map(|step| (step.kind, step.gap, step.hold)).collect::<Vec<_>>()
         };
         assert_eq!(take(1), take(1));
@@ -188,14 +209,23 @@ mod tests {
         for round in take(1).chunks(all) {
             let mut kinds: Vec<Kind> = round.iter().map(|(kind, ..)| *kind).collect();
             kinds.sort_unstable();
-            assert_eq!(kinds, Kind::value_variants());
+            assert_eq!(kinds, repeated);
+        }
+    }
+
+    #[test]
+    fn a_long_run_has_one_long_outage_before_the_slow_faults() {
+        for minutes in [30.0, 60.0] {
+            let mut kinds = Schedule::new(1, &[], minutes).take(500).map(|step| step.kind);
+            assert_eq!(kinds.find(|kind| *kind >= Kind::FIRST_SLOW), Some(Kind::StopDatabaseLong));
+            assert!(kinds.all(|kind| kind != Kind::StopDatabaseLong));
         }
     }
 
     #[test]
     fn only_selected_faults_are_scheduled() {
         let kinds: Vec<Kind> =
-            Schedule::new(1, &[Kind::Pause]).take(3).map(|step| step.kind).collect();
+            Schedule::new(1, &[Kind::Pause], 60.0).take(3).map(|step| step.kind).collect();
         assert_eq!(kinds, [Kind::Pause; 3]);
     }
 }
