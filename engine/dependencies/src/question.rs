@@ -1,21 +1,14 @@
 //! The question `[pkg:ECOSYSTEM/]NAME[@CONSTRAINT]`.
 
 mod names;
+mod occurrences;
 mod syntax;
 
-use std::ops::Range;
-
 pub(crate) use names::short_image;
+pub(crate) use occurrences::variable_ending;
 
 use crate::version::{Constraint, VersionSet, digest, pinned};
 use crate::{Ecosystem, Entry, Version};
-
-/// These precede a package's name in dotted keys, and in the packages of Linux distributions.
-const PREFIXES: [&str; 7] =
-    ["py-", "dependencies.", "version.", "versions.", "python-", "python_", "python3-"];
-/// These follow a package's name in the variable for its version.
-const VARIABLE_ENDINGS: [&str; 7] =
-    ["_image_tag", "version", "_version", "-version", ".version", "_tag", "_ver"];
 
 /// A package, and optionally its ecosystem and a constraint on its version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +19,9 @@ pub struct Question {
     is_partial: bool,
     constraint: Option<String>,
     versions: Wanted,
-    /// The words of the name, in lower case, that every file with an entry has in a row.
+    /// The host and slash, in lower case, that a file may leave out or state elsewhere. It is empty for most names.
+    host: String,
+    /// The words of the rest of the name, in lower case, that every file with an entry has in a row.
     words: Vec<String>,
 }
 
@@ -74,13 +69,15 @@ impl Question {
             _ => artifact.strip_suffix(".gradle.plugin"),
         };
         let stem = stem.filter(|stem| syntax::is_name(stem)).unwrap_or(artifact);
+        let (host, path) = split_host(stem);
         Ok(Self {
             ecosystem,
             name: name.to_owned(),
             is_partial,
             constraint: constraint.map(str::to_owned),
             versions,
-            words: words(stem).into_iter().map(str::to_ascii_lowercase).collect(),
+            host: host.to_ascii_lowercase(),
+            words: words(path).into_iter().map(str::to_ascii_lowercase).collect(),
         })
     }
 
@@ -145,58 +142,6 @@ impl Question {
                 .is_none_or(|sets| sets.0.allows_any(&sets.1)),
         }
     }
-
-    /// Whether `content` has some spelling of the name, perhaps within a longer name.
-    pub(crate) fn occurs_in(&self, content: &[u8]) -> bool {
-        let content = content.to_ascii_lowercase();
-        self.places(&content, |next, _| next.is_ascii_alphanumeric()).next().is_some()
-    }
-
-    /// Whether `content` has some spelling of the whole name.
-    pub(crate) fn is_named_in(&self, content: &[u8]) -> bool {
-        self.has_group_in(content)
-            && self.whole_names(&content.to_ascii_lowercase()).next().is_some()
-    }
-
-    /// Whether `content` has the group of `group:artifact`. Other names need none.
-    pub(crate) fn has_group_in(&self, content: &[u8]) -> bool {
-        let group = self.name.split_once(':').map_or("", |parts| parts.0);
-        memchr::memmem::find(content, group.as_bytes()).is_some()
-    }
-
-    /// The places of the name, without its group, in a text in lower case.
-    pub(crate) fn whole_names(&self, content: &[u8]) -> impl Iterator<Item = Range<usize>> {
-        self.places(content, |next, beyond| {
-            next.is_ascii_alphanumeric() || is_separator(next) && beyond.is_ascii_alphabetic()
-        })
-    }
-
-    /// `extends` gets the two bytes on one side of an occurrence, the nearer one first.
-    fn places(
-        &self,
-        content: &[u8],
-        extends: fn(u8, u8) -> bool,
-    ) -> impl Iterator<Item = Range<usize>> {
-        let byte = move |at: usize| content.get(at).copied().unwrap_or(b' ');
-        self.words.split_first().into_iter().flat_map(move |(first, others)| {
-            memchr::memmem::find_iter(content, first).filter_map(move |start| {
-                let end = others.iter().try_fold(start + first.len(), |at, word| {
-                    let gap = content[at..].iter().take_while(|byte| is_separator(**byte)).count();
-                    let follows = gap > 0 && content[at + gap..].starts_with(word.as_bytes());
-                    follows.then_some(at + gap + word.len())
-                })?;
-                let is_variable = variable_ending(&content[end..]).is_some();
-                let ends = !extends(byte(end), byte(end + 1))
-                    || content[end..].starts_with(b".git")
-                    || content[end..].starts_with(b".js/")
-                    || is_variable;
-                let starts = !extends(byte(start.wrapping_sub(1)), byte(start.wrapping_sub(2)))
-                    || is_variable && byte(start.wrapping_sub(1)) == b'_'
-                    || PREFIXES.iter().any(|one| content[..start].ends_with(one.as_bytes()));
-                (starts && ends).then_some(start..end)
-            })
-        })
-    }
 }
 
 fn parse_constraint(text: &str) -> Result<Constraint, InvalidQuestion> {
@@ -212,21 +157,16 @@ fn parse_constraint(text: &str) -> Result<Constraint, InvalidQuestion> {
     }
 }
 
-/// The length of the ending that makes a variable of the name before `rest`, as in `NGINX_VERSION`.
-pub(crate) fn variable_ending(rest: &[u8]) -> Option<usize> {
-    let is_ending = |ending: &&str| {
-        rest.split_at_checked(ending.len()).is_some_and(|(start, next)| {
-            start.eq_ignore_ascii_case(ending.as_bytes())
-                && next
-                    .first()
-                    .is_none_or(|byte| !byte.is_ascii_alphanumeric() && !is_separator(*byte))
-        })
-    };
-    VARIABLE_ENDINGS.into_iter().find(is_ending).map(str::len)
-}
-
-fn is_separator(byte: u8) -> bool {
-    matches!(byte, b'-' | b'_' | b'.')
+/// Splits `ghcr.io/` off `ghcr.io/acme/tool`. A path of one part is too common without its host.
+fn split_host(name: &str) -> (&str, &str) {
+    match name.split_once('/') {
+        Some((host, path))
+            if host.contains('.') && path.contains('/') && !name.starts_with('@') =>
+        {
+            name.split_at(host.len() + 1)
+        }
+        _ => ("", name),
+    }
 }
 
 pub(crate) fn words(name: &str) -> Vec<&str> {

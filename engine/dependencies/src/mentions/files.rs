@@ -17,6 +17,33 @@ pub(super) enum Style {
     Foreign,
 }
 
+/// Where a file may have the version of a name, if it is not beside it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    /// Under a key such as `version`, since the file has the versions of many other packages.
+    Manifest,
+    /// Under such a key in the same line, since the next lines are unrelated.
+    Text,
+    /// Anywhere in the name's statement or record.
+    Records,
+}
+
+impl Layout {
+    pub(super) fn of(path: &str) -> Self {
+        let path = path.to_ascii_lowercase();
+        let is_sample = path.ends_with(".txt")
+            && !path.ends_with("cmakelists.txt")
+            && has_word(paths::folder(&path), TESTS);
+        if manifest_ecosystem(&path).is_some() {
+            Self::Manifest
+        } else if is_sample || paths::matches(&["*.htm", "*.html", "*.ipynb"], &path) {
+            Self::Text
+        } else {
+            Self::Records
+        }
+    }
+}
+
 /// A style, the ecosystems to which it applies, and patterns for [`paths::matches`].
 type Row = (Style, &'static [Ecosystem], &'static [&'static str]);
 
@@ -85,12 +112,14 @@ const UNKNOWN_LISTS: &[&str] =
 
 /// Extensions. Linguist's types do not serve: for it, Terraform is a programming language, and every `.txt` is prose.
 const SOURCE: &[&str] = &[
-    "asm", "c", "cc", "cjs", "clj", "cljs", "coffee", "cpp", "cs", "css", "cts", "cu", "cxx",
-    "dart", "el", "erl", "ex", "exs", "f90", "fs", "go", "groovy", "h", "hh", "hpp", "hs", "java",
-    "jl", "js", "jsx", "kt", "less", "lua", "m", "map", "mjs", "ml", "mm", "mts", "php", "pl",
-    "pm", "proto", "pxd", "py", "pyi", "pyx", "r", "rb", "rs", "s", "sass", "scala", "scss", "sql",
-    "svelte", "svg", "swift", "ts", "tsx", "vb", "vue", "zig",
+    "asm", "c", "cc", "cjs", "clj", "cljs", "coffee", "cpp", "cs", "cts", "cu", "cxx", "dart",
+    "el", "erl", "ex", "exs", "f90", "fs", "go", "groovy", "h", "hh", "hpp", "hs", "java", "jl",
+    "js", "jsx", "kt", "lua", "m", "mjs", "ml", "mm", "mts", "php", "pl", "pm", "pxd", "py", "pyi",
+    "pyx", "r", "rb", "rs", "s", "scala", "sql", "swift", "ts", "tsx", "vb", "zig",
 ];
+/// Source in which no build is written.
+const NO_SCRIPTS: &[&str] =
+    &["css", "less", "map", "proto", "sass", "scss", "svelte", "svg", "vue"];
 const PROSE: &[&str] = &[
     "1", "2", "3", "5", "6", "7", "8", "adoc", "asciidoc", "log", "markdown", "md", "mdx", "org",
     "po", "pod", "pot", "rdoc", "rst", "rtf", "tex", "texi", "textile",
@@ -111,74 +140,118 @@ const DOCUMENTS: &[&str] = &[
     "release",
 ];
 
-/// The first words in the names of build scripts. Others end with `file`, as in `noxfile.py`.
-const BUILD_NAMES: &[&str] = &[
+/// The folders with documents, whatever their format.
+const DOCUMENT_FOLDERS: &[&str] = &["changes/**/*", "issue_template/**/*", "release-notes/**/*"];
+
+/// The names of the folders with build scripts, and the first words in the names of such scripts.
+const BUILD_WORDS: &[&str] = &[
+    "attributes",
     "bootstrap",
     "build",
+    "build-logic",
+    "buildscripts",
+    "buildsrc",
+    "casks",
+    "ci",
+    "cookbooks",
+    "dagger",
     "dependencies",
+    "deploy",
     "deps",
     "dodo",
+    "formula",
+    "hack",
+    "infra",
     "install",
+    "magefiles",
     "make",
     "package",
     "project",
+    "recipes",
+    "scripts",
     "setup",
     "tasks",
     "versions",
     "xmake",
 ];
-const BUILD_FOLDERS: &[&str] = &[
-    "build-logic",
-    "buildsrc",
-    "ci",
-    "dagger",
-    "formula",
-    "magefiles",
-    "project",
-    "recipes",
-    "scripts",
-];
 
-/// The scripts and builds of a copied library are not run.
-const COPIES: &[&str] = &["vendor/**/*", "node_modules/**/*"];
+/// The folders in these are copied libraries, whose scripts and builds are not run.
+const COPIES: [&str; 2] = ["vendor", "node_modules"];
 
 /// Pictures, archives, keys and recorded output, which have no versions but many words by chance.
 const ASSETS: &[&str] = &[
-    "ai", "bin", "class", "crt", "der", "drawio", "gif", "gz", "ico", "jar", "jpeg", "jpg", "pdf",
-    "pem", "png", "stderr", "ttf", "webp", "whl", "woff", "woff2", "zip",
+    "ai", "bin", "class", "crt", "der", "drawio", "gif", "gz", "ico", "jar", "jpeg", "jpg",
+    "ndjson", "pdf", "pem", "png", "snap", "stderr", "ttf", "webp", "whl", "woff", "woff2", "zip",
 ];
-/// The folders with the input of tests. Only their scripts and YAML may be run.
-const FIXTURES: &[&str] = &["__fixtures__/**/*", "fixtures/**/*", "testdata/**/*"];
+/// The words in the paths of tests and benchmarks.
+const TESTS: &[&str] = &["bench", "benches", "benchmarks", "test", "tests"];
+/// The words in the paths of their input and output. Those of `SAMPLES` mean that only among tests.
+const FIXTURES: &[&str] = &["fixtures", "testdata"];
+const SAMPLES: &[&str] = &["data", "expect", "expected", "golden", "input", "results", "sample"];
+/// The extensions of such samples. Other files among them may build or deploy something.
+const SAMPLE_FORMATS: &[&str] = &["csv", "html", "ipynb", "json", "txt", "xml"];
+
+fn has_word(path: &str, words: &[&str]) -> bool {
+    path.split(['/', '-', '_', '.']).any(|word| words.contains(&word))
+}
 
 /// Whether a path in lower case is that of a file whose text is only data for a program.
 fn is_asset(path: &str) -> bool {
     let extension = path.rsplit_once('.').map_or("", |parts| parts.1);
+    if matches!(extension, "sh" | "yaml" | "yml") {
+        return false;
+    }
+    let folder = paths::folder(path);
     ASSETS.contains(&extension)
-        || !matches!(extension, "sh" | "yaml" | "yml") && paths::matches(FIXTURES, path)
+        || has_word(folder, FIXTURES)
+        || SAMPLE_FORMATS.contains(&extension) && has_word(folder, TESTS) && has_word(path, SAMPLES)
 }
 
 /// Whether a path in lower case is that of prose, or of source that is no build script.
 fn is_prose_or_source(path: &str) -> bool {
     let name = paths::file_name(path);
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
-    let first_word = stem.split(['-', '_', '.']).next().unwrap_or(stem);
-    if matches!(extension, "" | "txt") {
-        return DOCUMENTS.contains(&first_word) && !path.contains("requirements");
+    if SOURCE.contains(&extension) {
+        return !is_build_script(path, stem);
     }
-    if extension == "html" {
-        return paths::matches(&["docs/**/*"], path);
+    let is_document = match extension {
+        // `release-versions.txt` is none.
+        "" | "txt" => {
+            DOCUMENTS.contains(&first_word(stem))
+                && !has_word(stem, BUILD_WORDS)
+                && !path.contains("requirements")
+        }
+        "html" => paths::matches(&["docs/**/*"], path),
+        _ => PROSE.contains(&extension) || NO_SCRIPTS.contains(&extension),
+    };
+    is_document || paths::matches(DOCUMENT_FOLDERS, path)
+}
+
+fn first_word(stem: &str) -> &str {
+    stem.split(['-', '_', '.']).next().unwrap_or(stem)
+}
+
+fn is_build_script(path: &str, stem: &str) -> bool {
+    if stem.ends_with("_test") {
+        return false;
     }
-    if !SOURCE.contains(&extension) {
-        return PROSE.contains(&extension);
-    }
-    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_FOLDERS.contains(&folder);
-    let is_build_script = BUILD_NAMES.contains(&first_word)
-        || name.starts_with('.')
+    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_WORDS.contains(&folder);
+    // As in `noxfile.py` and `gulpfile.babel.js`.
+    let is_named_after_tool =
+        first_word(stem).strip_suffix("file").is_some_and(|tool| !tool.is_empty());
+    BUILD_WORDS.contains(&first_word(stem))
+        || is_named_after_tool
+        || stem.starts_with('.')
         || stem.ends_with(".config")
+        || stem.ends_with(".conf")
         || paths::matches(&["config/*.rb"], path)
-        || stem.ends_with("file") && stem != "file"
-        || paths::folder(path).split('/').any(is_of_build);
-    !is_build_script
+        || paths::folder(path).split('/').any(is_of_build)
+}
+
+fn is_copy(path: &str) -> bool {
+    // Go repeats `go.mod` in `modules.txt`. Other tools keep their only list beside the copies.
+    path.ends_with("vendor/modules.txt")
+        || path.rsplit('/').skip(2).any(|folder| COPIES.contains(&folder))
 }
 
 fn is_of_other_ecosystem(path: &str) -> bool {
@@ -195,7 +268,7 @@ pub fn may_name_packages(path: &str) -> bool {
 }
 
 /// The ecosystem of a manifest that a reader knows. Workflows and Dockerfiles install the packages of all.
-pub(super) fn manifest_ecosystem(path: &str) -> Option<Ecosystem> {
+fn manifest_ecosystem(path: &str) -> Option<Ecosystem> {
     match crate::kind(path)? {
         Kind::Manifest(Actions | Docker) | Kind::Lock(_) => None,
         Kind::Manifest(ecosystem) => Some(ecosystem),
@@ -251,7 +324,7 @@ impl Question {
                 PACKAGE_LISTS.iter().filter(|row| paths::matches(row.2, &path)).copied().collect()
             }
         };
-        let is_copy = paths::matches(COPIES, &path);
+        let is_copy = is_copy(&path);
         rows.retain(|row| !is_copy || format.is_some() || row.0 == Style::Opaque);
         let is_unclaimed = format.is_none() && rows.is_empty();
         let is_foreign = is_unclaimed && is_of_other_ecosystem(&path);

@@ -1,19 +1,21 @@
 //! Finds the lines that name a package without being an entry.
 //!
 //! No reader knows every way to declare a dependency. So in any file that is neither prose nor a program's source, the
-//! name with a version beside it or in the next lines is a mention. An answer is incomplete unless the question excludes
+//! name with a version beside it, in its statement or in its record is a mention. An answer is incomplete unless the question excludes
 //! that version, or an entry covers it. Many packages are named by English words, so a name without a version counts only
 //! in a list of packages, in a command that installs it, or as an image.
 
 mod files;
 mod place;
+mod record;
+mod role;
 mod stated;
 mod versions;
 
 use std::ops::Range;
 
-use files::Style;
 pub use files::may_name_packages;
+use files::{Layout, Style};
 use place::Place;
 use stated::{Joint, Stated};
 
@@ -79,7 +81,7 @@ struct Judge<'q> {
     question: &'q Question,
     styles: Vec<(Option<Ecosystem>, Style)>,
     has_group: bool,
-    is_manifest: bool,
+    layout: Layout,
     reads_comments: bool,
 }
 
@@ -89,18 +91,24 @@ impl Judge<'_> {
         let installer = place.installer();
         let mut all =
             stated.map_or_else(Vec::new, |stated| self.with_versions(place, stated, installer));
-        if all.is_empty() && variable_ending(place.rest_of_line().as_bytes()).is_none() {
+        let is_settled = !all.is_empty() && stated.is_some_and(|stated| stated.is_certain);
+        if !is_settled && variable_ending(place.rest_of_line().as_bytes()).is_none() {
             let mut readings = self.without_version(place, installer);
-            if readings.is_empty() && stated.is_none() && !self.is_manifest {
+            if readings.is_empty() && stated.is_none() && self.layout != Layout::Manifest {
                 readings = self.before_other_versions(place);
             }
             all.push(readings);
         }
         all.retain(|readings| !readings.is_empty() && self.may_match(readings));
-        if !all.is_empty() && !self.reads_comments && place.is_in_comment() {
+        if !all.is_empty() && self.is_remark(place) {
             all.clear();
         }
         all
+    }
+
+    fn is_remark(&self, place: &Place<'_>) -> bool {
+        let is_directive = self.layout != Layout::Manifest && place.is_in_directive();
+        !self.reads_comments && !is_directive && place.is_in_comment()
     }
 
     fn with_versions(
@@ -109,15 +117,16 @@ impl Judge<'_> {
         stated: &Stated,
         installer: Option<Ecosystem>,
     ) -> Vec<Vec<Reading>> {
+        // Outside manifests, Maven's group is often left out or written as a path.
+        let has_group = self.has_group || self.layout != Layout::Manifest && place.is_distinct();
         let mut ecosystems = Vec::new();
         for &(ecosystem, style) in &self.styles {
             let applies = match installer {
                 Some(_) => ecosystem == installer,
-                None => stated.applies_to(ecosystem, style),
+                // A name with a path has no namesakes in other ecosystems.
+                None => place.name.contains('/') || stated.applies_to(ecosystem, style),
             };
-            if applies
-                && place.names_package(self.question, ecosystem, stated.joint, self.has_group)
-            {
+            if applies && place.names_package(self.question, ecosystem, stated.joint, has_group) {
                 ecosystems.push(ecosystem);
             }
         }
@@ -200,7 +209,7 @@ impl Question {
             reads_comments: is_opaque,
             styles,
             has_group: self.has_group_in(content),
-            is_manifest: is_opaque || files::manifest_ecosystem(path).is_some(),
+            layout: if is_opaque { Layout::Manifest } else { Layout::of(path) },
         };
         let of_metadata = Judge {
             styles: vec![(Some(Ecosystem::Python), Style::List)],
@@ -236,7 +245,7 @@ impl Question {
             if is_go_sum && !self.is_module_with_code(&place) {
                 continue;
             }
-            let stated = place.stated(judge.is_manifest);
+            let stated = place.stated(judge.layout);
             let is_joined = stated.as_ref().is_some_and(|stated| stated.joint.is_some());
             for readings in judge.read(&place, stated.as_ref()) {
                 if found.iter().all(|one| one.readings != readings || one.is_joined != is_joined) {

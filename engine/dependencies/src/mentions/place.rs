@@ -88,7 +88,7 @@ impl<'t> Place<'t> {
         has_group: bool,
     ) -> bool {
         match ecosystem {
-            _ if self.has_scope() || self.is_exclusion() => false,
+            _ if self.has_scope() || joint.is_none() && self.is_exclusion() => false,
             // Python's metadata also lists what only an extra needs.
             _ if self.rest_of_line.contains("extra ==") => false,
             Some(Maven) if self.before().ends_with(':') => self.may_follow_group(question),
@@ -136,6 +136,14 @@ impl<'t> Place<'t> {
 
     pub(super) fn is_in_sentence(&self) -> bool {
         self.below.strip_prefix(' ').is_some_and(|rest| rest.starts_with(char::is_alphabetic))
+    }
+
+    /// Whether a comment with the name is meant for a tool, as `#r "nuget: A"` and `# renovate: depName=a` are.
+    pub(super) fn is_in_directive(&self) -> bool {
+        let line = self.before().trim_start();
+        let text = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).unwrap_or_default();
+        let follows_mark = text.starts_with(|c: char| !c.is_whitespace() && !"#/".contains(c));
+        follows_mark || self.prefix().contains('=')
     }
 
     pub(super) fn is_in_comment(&self) -> bool {

@@ -1,13 +1,18 @@
-//! Finds the versions that belong to a name: beside it, or in the other fields of its record.
+//! Finds the versions that belong to a name: beside it, further along its line, or in the other fields of its record.
+//!
+//! The [`Role`] of the name decides how far they are looked for. No key or syntax of any tool is required.
 
 use super::Style;
+use super::files::Layout;
 use super::place::{Place, QUOTES, is_name_char};
+use super::record::NEARBY_LINES;
+use super::role::Role;
 use super::versions::{self, OPERATORS};
 use crate::Ecosystem::{self, Docker, Go, Maven, Python};
 use crate::question::variable_ending;
 
-/// The lines on each side of a name that may have its version.
-const NEARBY_LINES: usize = 5;
+/// The hosts of Go modules that have no images. The last part of a path there is not a package's name.
+const MODULE_HOSTS: [&str; 3] = ["github.com/", "golang.org/", "gopkg.in/"];
 /// The parts of a repository's URL between its name and a tag.
 const TAG_PATHS: [&str; 4] = ["/releases/download", "/archive/refs/tags", "/archive", "/tarball"];
 
@@ -27,9 +32,21 @@ pub(super) enum Joint {
 pub(super) struct Stated {
     pub(super) joint: Option<Joint>,
     pub(super) versions: Vec<String>,
+    /// Whether the name cannot have another version. Only then can the question exclude it.
+    pub(super) is_certain: bool,
 }
 
 impl Stated {
+    /// Returns `None` if neither kind of version was found.
+    fn nearby(keyed: Vec<String>, others: Vec<String>) -> Option<Self> {
+        let is_certain = !keyed.is_empty();
+        let versions = [keyed, others].concat();
+        if versions.is_empty() {
+            return None;
+        }
+        Some(Self { joint: None, versions, is_certain })
+    }
+
     pub(super) fn applies_to(&self, ecosystem: Option<Ecosystem>, style: Style) -> bool {
         match self.joint {
             Some(Joint::Comparison) => matches!(ecosystem, None | Some(Python)),
@@ -40,58 +57,82 @@ impl Stated {
     }
 }
 
-fn indent(line: &str) -> usize {
-    line.len() - line.trim_start().len()
+/// The value of a key, if it is in the key's line and begins no block.
+fn own_value(after: &str) -> Option<&str> {
+    let rest = after.trim_start_matches(QUOTES).trim_start().strip_prefix([':', '='])?;
+    let value = rest.split(',').next().unwrap_or(rest);
+    let value = value.split(" #").next().unwrap_or(value).trim_start_matches(['=', '>']).trim();
+    let begins_block = value.starts_with(['&', '!']) || value.contains(['{', '(', '[']);
+    (value.contains(char::is_alphanumeric) && !begins_block).then_some(value)
 }
 
-/// The column of a line's first key, after the dash of an item in YAML.
-fn key_column(line: &str) -> usize {
-    let text = line.trim_start();
-    line.len() - text.strip_prefix("- ").unwrap_or(text).trim_start().len()
-}
-
-fn is_field(line: &str) -> bool {
-    !line.trim().is_empty() && !line.starts_with('[')
-}
-
-fn is_comment(line: &str) -> bool {
-    line.trim_start().starts_with('#')
+/// The text up to the end of the command, element, list or object that it is in.
+fn until_end(text: &str) -> &str {
+    let ends = ["&&", "/>", " | "].into_iter().filter_map(|end| text.find(end));
+    let text = &text[..ends.min().unwrap_or(text.len())];
+    let mut depth = 0_usize;
+    for (at, bracket) in text.match_indices(['{', '[', '}', ']']) {
+        let is_subscript = text[at + 1..].trim_start().starts_with(['[', '=']);
+        if matches!(bracket, "{" | "[") {
+            depth += 1;
+        } else if depth > 0 {
+            depth -= 1;
+        } else if !is_subscript {
+            return &text[..at];
+        }
+    }
+    text
 }
 
 impl Place<'_> {
-    /// `needs_key` says whether the file has so many other versions that only a key such as `version` tells this one.
-    pub(super) fn stated(&self, needs_key: bool) -> Option<Stated> {
-        let after = self.after_package();
+    pub(super) fn stated(&self, layout: Layout) -> Option<Stated> {
+        let mut after = self.after_package();
         let joint = self.joint(after);
-        let mut found = self.beside(after, joint);
+        let found = self.beside(after, joint);
         if !found.is_empty() {
-            return Some(Stated { joint, versions: found });
+            return Some(Stated { joint, versions: found, is_certain: true });
         }
         if let Some(length) = variable_ending(after.as_bytes()) {
-            let end = &after[length..];
-            let begins_block = matches!(end.trim_start_matches(QUOTES).trim(), "{" | ":");
-            if begins_block {
-                found = self.in_record(end, needs_key);
-            }
-        } else {
-            found = self.in_line(after);
-            if found.is_empty() {
-                found = self.in_record(after, needs_key);
+            after = &after[length..];
+            if !matches!(after.trim_start_matches(QUOTES).trim(), "{" | ":") {
+                return None;
             }
         }
-        (!found.is_empty()).then_some(Stated { joint: None, versions: found })
+        if self.is_end_of_module() {
+            return None;
+        }
+        if layout == Layout::Records
+            && let Some(major) = versions::major(after)
+        {
+            return Stated::nearby(Vec::new(), vec![major.to_owned()]);
+        }
+        let role = self.role(after);
+        if role == Role::Key
+            && let Some(value) = own_value(after)
+        {
+            return self.in_value(value, layout);
+        }
+        self.in_statement(after, role, layout).or_else(|| self.in_record(role, layout))
     }
 
-    /// The versions after a name that is no common word, whatever they belong to.
+    /// The versions after a name that may belong to something else: a variable, or any near a name that is no common word.
     pub(super) fn following_versions(&self) -> Vec<&str> {
+        if versions::starts_with_variable(self.after_package()) {
+            return vec![versions::UNKNOWN];
+        }
         if !self.is_distinct() || self.is_in_sentence() {
             return Vec::new();
         }
         self.below.lines().take(NEARBY_LINES).flat_map(versions::anywhere).collect()
     }
 
-    fn is_distinct(&self) -> bool {
+    pub(super) fn is_distinct(&self) -> bool {
         self.name.contains(['-', '_', '.', '/'])
+    }
+
+    fn is_end_of_module(&self) -> bool {
+        let path = &self.before()[self.lead().len()..];
+        !self.name.contains('/') && MODULE_HOSTS.iter().any(|host| path.starts_with(host))
     }
 
     /// The line after the name and whatever any ecosystem appends to one.
@@ -101,10 +142,6 @@ impl Place<'_> {
         let rest = rest.strip_prefix(".js").unwrap_or(rest);
         if let Some(tag) = TAG_PATHS.iter().find_map(|path| rest.strip_prefix(path)) {
             return tag;
-        }
-        // RPM's `python3dist(a) = 1.0`.
-        if rest.starts_with(") = ") || rest.starts_with(") >= ") {
-            return &rest[1..];
         }
         if rest.starts_with('[') {
             return self.after(Python);
@@ -180,107 +217,70 @@ impl Place<'_> {
         is_value && tag.trim_end().trim_end_matches(QUOTES).chars().all(is_name_char)
     }
 
+    fn in_value(&self, value: &str, layout: Layout) -> Option<Stated> {
+        // The value of a common word may be any text, address or number.
+        let is_other = value.contains(' ')
+            || value.contains('/') && !self.is_distinct()
+            || value.trim_end_matches(['}', ']']).parse::<f64>().is_ok();
+        if layout != Layout::Records || is_other {
+            return None;
+        }
+        Stated::nearby(Vec::new(), versions::within(value))
+    }
+
     /// The versions in the same object, element or command, as in `{name: a, version: 1.0}`.
-    fn in_line(&self, after: &str) -> Vec<String> {
-        let next = after.trim_start_matches(QUOTES).trim_start();
-        let value = next.split(',').next().unwrap_or(next);
-        let has_own_value = next.starts_with([':', '=']) && !value.contains(['{', '(']);
-        let is_in_path = after.starts_with(|c| is_name_char(c) || c == '/');
-        if has_own_value || is_in_path || self.is_in_sentence() && !after.starts_with(" version") {
-            return Vec::new();
+    fn in_statement(&self, after: &str, role: Role, layout: Layout) -> Option<Stated> {
+        if role == Role::Fragment {
+            return None;
         }
-        let fields = after.split(['}', ']', '&']).next().unwrap_or(after);
-        let found = versions::keyed(fields.split("/>").next().unwrap_or(fields));
-        if !found.is_empty() {
-            return found;
-        }
-        let ends_sentence =
-            self.before().strip_suffix(' ').is_some_and(|text| text.ends_with(char::is_alphabetic));
-        if ends_sentence {
-            return Vec::new();
-        }
-        versions::keyed(self.start.rsplit(['{', '[', '<', '&', '(']).next().unwrap_or_default())
-    }
-
-    /// The versions in the block that the name begins, or in the fields beside the one whose value it is.
-    fn in_record(&self, after: &str, needs_key: bool) -> Vec<String> {
-        let column = key_column(self.start);
-        let end = after.split(" #").next().unwrap_or(after);
-        let end = end.split("</").next().unwrap_or(end);
-        if end.contains(char::is_alphanumeric) {
-            return self.in_continuation(after);
-        }
-        let is_of_path = |c: char| is_name_char(c) || "/:@${}".contains(c);
-        let quoted_key = self.before().trim_end_matches(is_of_path);
-        let key = quoted_key.trim_end_matches(QUOTES).trim();
-        let following = |column: usize| {
-            let lines =
-                self.below.lines().skip(1).take(NEARBY_LINES).filter(|line| !is_comment(line));
-            let lines = lines.filter(move |line| column == 0 || !line.trim().is_empty());
-            lines.take_while(move |line| is_field(line) && indent(line) >= column)
-        };
-        let in_block = |column: usize| -> Vec<String> {
-            let read =
-                |line: &str| [versions::keyed(line), versions::leading(line, false)].concat();
-            following(column).flat_map(read).collect()
-        };
-        if self.start.starts_with('[') && end.contains(']')
-            || matches!(key, "" | "-") && !end.contains(':')
-        {
-            return in_block(column);
-        }
-        if end.contains([':', '{', '[', '(', '=', '>']) {
-            // YAML need not indent a list.
-            let is_list =
-                following(column).next().is_some_and(|line| line.trim_start().starts_with("- "));
-            let column = column + usize::from(!is_list);
-            let found = in_block(column);
-            if found.is_empty() && !needs_key {
-                return following(column).flat_map(versions::value).collect();
-            }
-            return found;
-        }
-        let is_value = key.ends_with([':', '=', '>'])
-            || quoted_key.ends_with(QUOTES)
-                && key.trim_start_matches('(').chars().all(is_name_char);
-        let is_name = key.contains("name") || key.contains("artifactid") || key.contains("image");
-        if !is_value || needs_key && !is_name {
-            return Vec::new();
-        }
-        let fields = Vec::from_iter(following(column).chain(self.preceding_fields(column)));
-        let found = Vec::from_iter(fields.iter().copied().flat_map(versions::keyed));
-        if !found.is_empty() || needs_key {
-            return found;
-        }
-        following(column).flat_map(versions::value).collect()
-    }
-
-    /// The versions in the further lines of a call or command that has the name as an argument.
-    fn in_continuation(&self, after: &str) -> Vec<String> {
-        let is_quoted = after.strip_prefix(QUOTES).is_some_and(|rest| rest.starts_with([',', ' ']));
-        let is_argument = is_quoted || after.starts_with(" -") && after.ends_with('\\');
-        if !is_argument || after.contains([']', '}']) {
-            return Vec::new();
-        }
-        let lines = self.below.lines().skip(1).take(NEARBY_LINES);
-        lines
-            .take_while(|line| indent(line) > key_column(self.start))
-            .flat_map(versions::keyed)
-            .collect()
-    }
-
-    fn preceding_fields(&self, column: usize) -> Vec<&str> {
-        let mut fields = Vec::new();
-        let mut is_first = indent(self.start) < column;
-        for line in self.above.rsplit('\n').skip(1).take(NEARBY_LINES) {
-            if is_first || !is_field(line) || key_column(line) < column {
+        let mut rest = after.to_owned();
+        for line in self.below.lines().skip(1).take(NEARBY_LINES) {
+            if !rest.ends_with(" \\") && !rest.ends_with(" `") {
                 break;
             }
-            is_first = indent(line) < column;
-            if key_column(line) == column && !is_comment(line) {
-                fields.push(line);
+            rest.push_str(line);
+        }
+        let mut parts = vec![until_end(&rest)];
+        if !matches!(role, Role::Argument | Role::Word) || self.before().contains(" -") {
+            parts.extend(self.start.rsplit(['{', '[', '<', '&', '(']).next());
+        }
+        let keyed = Vec::from_iter(parts.iter().copied().flat_map(versions::keyed));
+        if layout != Layout::Records || role == Role::Word {
+            return Stated::nearby(keyed, Vec::new());
+        }
+        Stated::nearby(keyed, parts.into_iter().flat_map(versions::unclaimed).collect())
+    }
+
+    /// The versions in the block that the name begins, or in the fields beside the one that has it.
+    fn in_record(&self, role: Role, layout: Layout) -> Option<Stated> {
+        let ends_line = self.rest_of_line().split_whitespace().count() <= 1;
+        let has_record = match role {
+            Role::Key | Role::Field | Role::Item => true,
+            Role::Argument => ends_line,
+            Role::Word | Role::Fragment => false,
+        };
+        if layout == Layout::Text || !has_record {
+            return None;
+        }
+        let is_section = self.start.starts_with('[') && self.rest_of_line().contains(']');
+        let is_name = ["name", "artifactid", "image"].iter().any(|key| self.lead().contains(key));
+        // In a manifest, the version beside any other field is the project's own.
+        let is_in_record =
+            matches!(role, Role::Field | Role::Item) && (layout == Layout::Records || is_name);
+        let record =
+            if is_section || is_in_record { self.record_around() } else { self.record_within() };
+        let lines = record.fields.iter().chain(&record.nested).copied();
+        let keyed = Vec::from_iter(lines.flat_map(versions::keyed));
+        let mut others = Vec::new();
+        if layout == Layout::Records && role != Role::Argument {
+            others.extend(record.fields.iter().copied().flat_map(versions::unclaimed));
+            if role == Role::Field && keyed.is_empty() && others.is_empty() {
+                others.extend(self.next_lines().flat_map(versions::keyed));
             }
         }
-        fields
+        let mut stated = Stated::nearby(keyed, others)?;
+        // The version beside a list need not be that of its items.
+        stated.is_certain &= matches!(role, Role::Key | Role::Field) || is_section;
+        Some(stated)
     }
 }

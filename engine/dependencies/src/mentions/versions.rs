@@ -1,5 +1,7 @@
 //! Reads versions from a text whose format is unknown.
 
+use std::net::Ipv4Addr;
+
 use super::place::{QUOTES, is_name_char, starts_with_digit};
 use crate::Ecosystem::{self, Actions, Cargo, Docker, Go, Maven, Npm, Python};
 use crate::Version;
@@ -14,11 +16,13 @@ const MOVING_TAGS: [&str; 6] = ["latest", "next", "stable", "lts", "alpine", "sl
 /// These follow the version in the name of a file.
 const FILE_ENDINGS: [&str; 9] =
     [".jar", ".war", ".tar", ".tgz", ".zip", ".crate", ".min", ".js", "-py"];
-const KEYS: [&str; 5] = ["ver", "vers", "rev", "ref", "digest"];
+const KEYS: [&str; 6] = ["ver", "vers", "rev", "ref", "digest", "commit"];
 const KEY_ENDINGS: [&str; 5] = ["version", "versions", "tag", "revision", "release"];
 /// Keys that begin so have the version of a language or of the file's format.
 const OTHER_SUBJECTS: [&str; 9] =
     ["python", "node", "go-", "java", "rust", "api", "schema", "lockfile", "model"];
+/// A number with more digits after its point is a measurement.
+const MAX_DECIMALS: usize = 8;
 
 /// Splits off the longest text that may be a version, a commit or a digest.
 fn split_word(text: &str) -> (&str, &str) {
@@ -40,6 +44,47 @@ fn count_numbers(word: &str) -> usize {
     numbers.map_or(0, |numbers| numbers.split_terminator('.').count())
 }
 
+/// Returns `1.75.0` for `1_75_0`, and any other word as it is.
+fn with_points(word: &str) -> String {
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    if word.matches('_').count() == 2 && word.split('_').all(is_number) {
+        return word.replace('_', ".");
+    }
+    word.to_owned()
+}
+
+fn is_measurement(word: &str) -> bool {
+    let decimals = word.split_once('.').map_or("", |parts| parts.1);
+    decimals.len() > MAX_DECIMALS && decimals.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Whether a word is a version by its form alone, and not a count, a size, an interval or an address.
+fn is_release(word: &str) -> bool {
+    match count_numbers(word) {
+        0 | 1 => false,
+        2 => {
+            let minor = word.split(['.', '-']).nth(1).unwrap_or_default();
+            minor.len() <= 2 && minor.bytes().all(|byte| byte.is_ascii_digit())
+        }
+        _ => !word.contains("..") && word.parse::<Ipv4Addr>().is_err(),
+    }
+}
+
+/// Each word of a text, with the text before it.
+fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let mut end = 0;
+    text.split_inclusive(|c| !is_name_char(c)).map(move |piece| {
+        let before = &text[..end];
+        end += piece.len();
+        (before, piece.trim_end_matches(|c| !is_name_char(c)))
+    })
+}
+
+fn is_other_subject(key: &str) -> bool {
+    let key = key.trim_start_matches(['-', '_']).to_ascii_lowercase();
+    OTHER_SUBJECTS.iter().any(|one| key.starts_with(one))
+}
+
 /// The comparison at the end of the `gap` before a version, which `rest` follows.
 fn operator<'t>(gap: &'t str, rest: &str) -> &'t str {
     let gap = gap.trim_end();
@@ -53,18 +98,28 @@ fn operator<'t>(gap: &'t str, rest: &str) -> &'t str {
     }
 }
 
+/// Skips the bracket that ends a subscript or call before an assignment, as in `pins["a"] = "1.0"`.
+fn without_bracket(text: &str) -> &str {
+    match text.trim_start_matches(QUOTES).strip_prefix([']', ')']) {
+        Some(rest) if rest.starts_with([' ', '=']) && rest.trim_start().starts_with(OPERATORS) => {
+            rest
+        }
+        _ => text,
+    }
+}
+
 /// The versions and ranges that follow the punctuation at the start of `text`.
 ///
 /// A single number, a commit or a variable counts only if a version `is_expected`.
 pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
     let mut all = Vec::<String>::new();
-    let mut text = text;
+    let mut text = without_bracket(text);
     loop {
         let start = text.trim_start_matches(|c| PUNCTUATION.contains(c) || OPERATORS.contains(&c));
         let gap = &text[..text.len() - start.len()];
         let (word, rest) = split_word(start);
         let operator = operator(gap, rest);
-        if gap.contains(" #") {
+        if gap.contains(" #") || gap.contains("://") || is_measurement(word) {
             return all;
         }
         if is_expected && all.is_empty() {
@@ -75,7 +130,8 @@ pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
                 return vec![word.to_owned()];
             }
         }
-        let is_version = match count_numbers(word) {
+        let word = with_points(word);
+        let is_version = match count_numbers(&word) {
             0 => false,
             1 => {
                 is_expected && (all.is_empty() || gap.contains(','))
@@ -106,40 +162,104 @@ pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
     }
 }
 
+/// The version without a point that is all the rest of a field, as in `node: "14"` and `postgresql-11`.
+pub(super) fn major(text: &str) -> Option<&str> {
+    let start = text.trim_start_matches(|c| " \t:=-_".contains(c) || QUOTES.contains(&c));
+    let gap = &text[..text.len() - start.len()];
+    let (word, rest) = split_word(start);
+    let is_whole = rest.trim().is_empty() || rest.starts_with(['"', '\'', ',', ']']);
+    // 0 and 1 are switches, larger numbers are ports and sizes, and JSON has no quotes around a count.
+    let is_count = gap.starts_with('"') && !gap.ends_with(QUOTES);
+    let number = word.trim_start_matches('v').parse::<u8>();
+    let is_major = number.is_ok_and(|number| (2..100).contains(&number));
+    let is_any = word == "*" && gap.ends_with(QUOTES) || MOVING_TAGS.contains(&word);
+    (!gap.is_empty() && is_whole && (is_major && !is_count || is_any)).then_some(word)
+}
+
 /// The versions that follow keys such as `version`, `newTag` and `--rev`.
 pub(super) fn keyed(text: &str) -> Vec<String> {
     let mut all = Vec::new();
     let lower = text.to_ascii_lowercase();
-    let mut end = 0;
-    for piece in lower.split_inclusive(|c| !is_name_char(c)) {
-        let key = piece.trim_end_matches(|c| !is_name_char(c));
-        let value = &text[end + key.len()..];
-        let is_closing_tag = text[..end].ends_with("</");
-        end += piece.len();
-        let key = key.trim_matches(['-', '_']);
+    for (before, word) in words(&lower) {
+        let key = word.trim_matches(['-', '_']);
         let last_word = key.rsplit(['-', '_', '.']).next().unwrap_or(key);
         let is_key = KEYS.contains(&last_word) || KEY_ENDINGS.iter().any(|one| key.ends_with(one));
-        if is_key && !is_closing_tag && !OTHER_SUBJECTS.iter().any(|one| key.starts_with(one)) {
-            // Settings such as `default_version: latest` are about something else.
-            let is_setting = last_word == "version" && key != last_word;
-            let is_kept = |text: &String| !is_setting || !MOVING_TAGS.contains(&text.as_str());
-            all.extend(leading(value, true).into_iter().filter(is_kept));
+        if !is_key || is_other_subject(key) {
+            continue;
+        }
+        // A closing tag and the use of a variable have no value.
+        if ["</", "$", "${", "$("].iter().any(|end| before.ends_with(end)) {
+            continue;
+        }
+        let rest = &text[before.len() + word.len()..];
+        let value = rest.trim_start_matches(QUOTES).trim_start();
+        let is_field = word.starts_with('-')
+            || !before.contains(char::is_alphanumeric)
+            || rest.trim_start().starts_with([':', '=', '>', '"', '\'', '?', '(']);
+        let mut found = leading(rest, is_field);
+        if found.is_empty() && (key.ends_with("version") || key.ends_with("tag")) && is_label(value)
+        {
+            found.push(UNKNOWN.to_owned());
+        }
+        // Settings such as `default_version: latest` are about something else.
+        if last_word == "version" && key != last_word {
+            found.retain(|text| !MOVING_TAGS.contains(&text.as_str()));
+        }
+        all.extend(found);
+    }
+    all
+}
+
+/// Whether a text assigns a word with a digit, as in `: jdk11`.
+fn is_label(text: &str) -> bool {
+    let Some(value) = text.strip_prefix([':', '=']) else { return false };
+    let (word, _) = split_word(value.trim_start().trim_start_matches(QUOTES));
+    word.contains(|c: char| c.is_ascii_digit())
+}
+
+/// The versions under any key or none, unless they are joined to another name.
+pub(super) fn unclaimed(text: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for (before, word) in words(text).filter(|one| is_release(one.1)) {
+        let head = before.trim_end_matches(|c| PUNCTUATION.contains(c) || OPERATORS.contains(&c));
+        let gap = &before[head.len()..];
+        let start = head.trim_end_matches(is_name_char);
+        let key = &head[start.len()..];
+        let is_joined =
+            gap.starts_with('@') || matches!(gap, ":" | "==" | ">=" | "<=" | "~=" | "<");
+        let is_of_name = is_joined && key.starts_with(char::is_alphabetic);
+        // A second bound was read with the first.
+        if is_of_name || is_other_subject(key) || is_release(key) {
+            continue;
+        }
+        // Texts have two numbers too, as in `Apache License 2.0` and `HTTP/1.1`.
+        let is_field = !matches!(gap, " " | "/")
+            || key.starts_with('-')
+            || !start.contains(char::is_alphanumeric);
+        if is_field || count_numbers(word) >= 3 {
+            all.extend(leading(&text[head.len()..], false));
         }
     }
     all
 }
 
-/// The version with three numbers that is the value of a line's first key, whatever that is.
-pub(super) fn value(line: &str) -> Vec<String> {
-    let key = line.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
-    let mut all = leading(key.trim_start_matches(is_name_char), false);
-    all.retain(|text| count_numbers(text.trim_start_matches(OPERATORS)) >= 3);
-    all
+/// The versions among the parts of one word, as in `stable-1.20` and `jar:tests:4.2.0`.
+pub(super) fn within(word: &str) -> Vec<String> {
+    let parts = word.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+    parts.filter(|part| is_release(part)).map(str::to_owned).collect()
+}
+
+/// Whether a text begins with a variable that is named like a version, as in `-${VERSION}.zip`.
+pub(super) fn starts_with_variable(text: &str) -> bool {
+    let text = text.trim_start_matches(['-', '_', '/', 'v']);
+    let Some(name) = text.strip_prefix(['$', '%', '#', '{']) else { return false };
+    let name = split_word(name.trim_start_matches(['{', '(', ' '])).0.to_ascii_lowercase();
+    name.ends_with("version") || name.split(['_', '.']).any(|word| word.starts_with("ver"))
 }
 
 /// All words of a text that begin with three numbers.
 pub(super) fn anywhere(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c| !is_name_char(c)).filter(|word| count_numbers(word) >= 3)
+    text.split(|c| !is_name_char(c)).filter(|word| count_numbers(word) >= 3 && is_release(word))
 }
 
 /// Interprets a result of this module by the rules of an ecosystem.

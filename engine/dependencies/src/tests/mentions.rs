@@ -58,6 +58,66 @@ fn a_name_that_no_reader_understands_is_a_mention() {
 }
 
 #[test]
+fn a_version_needs_no_known_key_or_syntax() {
+    for (question, path, text) in [
+        ("a@<2", "stack.conf", "unit = \"a\"\npin = \"1.20\""),
+        ("a@<2", "stack.conf", "pin: 1.20\nunit: a"),
+        ("a@<2", "stack.conf", "source:\n  unit: a\nversion: 1.20"),
+        ("a@<2", "stack.conf", "unit: a\nb: c\nd: e\nf: g\nh: i\nj: k\nl: m\nversion: 1.20"),
+        ("a@<2", "stack.conf", "unit: a\ntag: jdk11"),
+        ("a@<2", "stack.conf", "a: stable-1.20"),
+        ("a@<2", "stack.conf", "pins[\"a\"] = \"1.20\""),
+        ("a@<2", "stack.conf", "set['a']['version'] = '1.20'"),
+        ("a@<2", "stack.conf", "Add(NAME a\n  VERSION 1.20)"),
+        ("a@<2", "stack.csv", "a,amd64,1.20.0"),
+        ("a@<15", "stack.conf", "a = \"14\""),
+        ("a@<15", "run.sh", "apt install a-14"),
+        ("a@<2", "run.sh", "tool update -p a --precise 1.20"),
+        ("a@<2", "run.sh", "tool add a -n ${SPACE} \\\n--version 1.20"),
+        ("a@<2", "run.sh", "curl -O https://example.org/a-${VERSION}.zip"),
+        ("a@<2", "run.sh", "curl -O https://example.org/a-v1.20.0.zip"),
+        ("a@<2", "run.sh", "curl -O https://example.org/vendor-a-1.20.0.zip"),
+        ("a@<2", "run.sh", "curl -O https://example.org/a_1_20_0.zip"),
+        ("a@<2", "run.sh", "apk add py3-a=1.20"),
+        ("a@<2", "run.sh", "A_CHART_VERSION=1.20"),
+        ("a@<2", "run.sh", "# renovate: depName=a kind=b\nPIN=1.20.0"),
+        ("a@<2", "run.fsx", "#r \"nuget: A, 1.20\""),
+        ("a@<2", "local.conf", "PREFERRED_VERSION_a = \"1.20\""),
+        ("a@<2", "release-versions.txt", "a 1.20"),
+        ("a@<2", "vendor/manifest", "a 1.20"),
+        ("x.io/o/a@<2", "values.yaml", "registry: x.io\nrepository: o/a\ntag: 1.20.0"),
+        ("@s/a@<2", "stack.conf", "@s/a:1.20.0"),
+        ("x.y:a-b@<2", "stack.conf", "get x/y/a-b/1.20"),
+        ("x.y:a@<2", "stack.conf", "get \"x.y:a:jar:tests:1.20\""),
+        // The version is the project's, so it excludes nothing.
+        ("a@<2", "setup.py", "setup(\n  install_requires=['a'],\n  version='3.0',\n)"),
+    ] {
+        assert_ne!(mentions(question, path, text), [], "{path}: {text}");
+    }
+}
+
+#[test]
+fn a_word_is_no_mention_because_a_version_is_near() {
+    for (path, text) in [
+        ("ci.yml", "- name: Print a summary\n  version: 1.20"),
+        ("ci.yml", "- id: a\n  uses: o/b@v1.2.3\n  with:\n    python-version: 3.9.1"),
+        ("ci.yml", "level: a\nlisten: 127.0.0.1\nlicense: Apache License 2.0"),
+        ("ci.yml", "a: https://example.org/1.2.3/b"),
+        ("ci.yml", "a: 1\nb: a://127.0.0.1"),
+        ("run.sh", "echo ${a}\nVERSION=1.20"),
+        ("run.sh", "x = a(b)\nVERSION=1.20"),
+        ("deps.bzl", "importpath = \"github.com/o/a\",\nversion = \"v1.0.0\","),
+        ("times.json", "{\"<a>\": 1.8864719867706299}"),
+        ("plot.ipynb", "{\n \"name\": \"a\",\n \"version\": 3\n}"),
+        ("benchmarks/names_sample.txt", "a==1.0"),
+        ("release-notes/VERSION-2.x", "Use a 1.0.90"),
+    ] {
+        assert_eq!(mentions("a", path, text), [], "{path}: {text}");
+    }
+    assert_eq!(mentions("x.io/o/a", "run.sh", "run y.io/o/a:1.0.0"), []);
+}
+
+#[test]
 fn words_comments_and_other_packages_are_no_mentions() {
     let exclusion = "<project><exclusion><groupId>x.y</groupId><artifactId>a</artifactId></exclusion></project>";
     let own =

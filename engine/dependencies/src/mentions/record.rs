@@ -1,0 +1,92 @@
+//! Finds the lines that belong to the same record as a name. Only their indentation tells.
+
+use super::place::Place;
+
+/// The lines on each side of a name that may have its version.
+pub(super) const NEARBY_LINES: usize = 5;
+/// The following fields of its own record that may have it, however long their values are.
+const MAX_FIELDS: usize = 10;
+
+#[derive(Default)]
+pub(super) struct Record<'t> {
+    /// The first lines of the record's own fields.
+    pub(super) fields: Vec<&'t str>,
+    /// The further lines of those fields that are near the name.
+    pub(super) nested: Vec<&'t str>,
+}
+
+fn indent(line: &str) -> usize {
+    line.len() - line.trim_start().len()
+}
+
+/// The column of a line's first key, after the dash of an item in YAML.
+fn key_column(line: &str) -> usize {
+    let text = line.trim_start();
+    line.len() - text.strip_prefix("- ").unwrap_or(text).trim_start().len()
+}
+
+fn is_field(line: &str) -> bool {
+    !line.trim().is_empty() && !line.starts_with('[')
+}
+
+fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with('#') || line.trim_start().starts_with("//")
+}
+
+impl<'t> Place<'t> {
+    /// The record of which the name's line is a field.
+    pub(super) fn record_around(&self) -> Record<'t> {
+        let column = key_column(self.start);
+        let mut record = self.record_below(column);
+        let mut is_first = indent(self.start) < column || self.start.starts_with('[');
+        for line in self.above.rsplit('\n').skip(1).take(NEARBY_LINES) {
+            if is_first || !is_field(line) || key_column(line) < column {
+                break;
+            }
+            is_first = indent(line) < column;
+            if key_column(line) == column && !is_comment(line) {
+                record.fields.push(line);
+            }
+        }
+        record
+    }
+
+    /// The block that the name's line begins.
+    pub(super) fn record_within(&self) -> Record<'t> {
+        let column = key_column(self.start);
+        // YAML need not indent a list.
+        let has_list =
+            self.lines_below().next().is_some_and(|line| key_column(line) > indent(line));
+        self.record_below(column + usize::from(!has_list))
+    }
+
+    /// The next lines at any depth, up to another item of a list or another section.
+    pub(super) fn next_lines(&self) -> impl Iterator<Item = &'t str> {
+        let lines = self.lines_below().filter(|line| !line.trim().is_empty()).take(NEARBY_LINES);
+        lines.take_while(|line| {
+            key_column(line) == indent(line) && !line.trim_start().starts_with(['{', '['])
+        })
+    }
+
+    fn lines_below(&self) -> impl Iterator<Item = &'t str> {
+        self.below.lines().skip(1).filter(|line| !is_comment(line))
+    }
+
+    fn record_below(&self, column: usize) -> Record<'t> {
+        let mut record = Record::default();
+        // Without indentation, an empty line is all that ends a record.
+        let lines = self.lines_below().filter(|line| column == 0 || !line.trim().is_empty());
+        let lines = lines.take_while(|line| is_field(line) && indent(line) >= column);
+        for (number, line) in lines.enumerate() {
+            if record.fields.len() == MAX_FIELDS {
+                break;
+            }
+            if record.fields.first().is_none_or(|first| indent(line) <= indent(first)) {
+                record.fields.push(line);
+            } else if number < NEARBY_LINES {
+                record.nested.push(line);
+            }
+        }
+        record
+    }
+}
