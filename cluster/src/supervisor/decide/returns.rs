@@ -20,10 +20,12 @@ pub(super) fn is_restarting(situation: &Situation, name: &NodeName) -> bool {
     if memory.is_drained(name) || !may_return(situation, name) {
         return false;
     }
+    // A node that starts may clear its mark in the map before gossip shows it alive.
+    let is_announced = member.leaving || memory.has_left(name);
     match memory.dead_for(name, *now) {
         // Without replicas, the shards of a killed node are restored elsewhere anyway, and stay there.
-        Some(_) if rules.copies <= 1 && !member.leaving => false,
-        Some(dead_for) => dead_for < grace(situation, member.leaving || memory.has_left(name)),
+        Some(_) if rules.copies <= 1 && !is_announced => false,
+        Some(dead_for) => dead_for < grace(situation, is_announced),
         None => member.leaving || peers.get(name).is_some_and(|peer| peer.draining),
     }
 }

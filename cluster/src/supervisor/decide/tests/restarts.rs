@@ -66,6 +66,19 @@ fn a_rolling_restart_ends_with_the_placement_that_it_began_with() {
 }
 
 #[test]
+fn a_node_that_rejoins_before_gossip_shows_it_gets_its_shards_back() {
+    for copies in [1, 2] {
+        let mut disks = Disks::new(3, 12, copies);
+        let before = disks.placement();
+        disks.stop(1);
+        disks.world.map.apply(Command::Join { node: name(1), zone: None, capacity: 100 });
+        disks.run(secs(1));
+        disks.start(1);
+        assert_eq!(disks.placement(), before, "{copies} copies");
+    }
+}
+
+#[test]
 fn a_quick_restart_changes_no_voter() {
     for (copies, is_orderly) in [(1, true), (2, true), (2, false)] {
         let mut disks = Disks::new(5, 24, copies);
