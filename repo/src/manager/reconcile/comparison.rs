@@ -27,7 +27,7 @@ use crate::shards::{ShardHandle, Shards};
 /// How long a search waits for a comparison if it can leave its copies to their owners.
 const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long it waits otherwise, as its answer would be incomplete. Many takeovers at once slow a comparison down.
-const LAST_RESORT_TIMEOUT: Duration = Duration::from_secs(2);
+const LAST_RESORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum interval of comparisons while the catalog changes.
 const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// While nothing changes, the interval doubles up to this multiple.
