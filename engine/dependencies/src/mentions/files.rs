@@ -221,7 +221,7 @@ fn is_prose_or_source(path: &str) -> bool {
                 && !has_word(stem, BUILD_WORDS)
                 && !path.contains("requirements")
         }
-        "html" => paths::matches(&["docs/**/*"], path),
+        "htm" | "html" => paths::matches(&["doc/**/*", "docs/**/*"], path),
         _ => PROSE.contains(&extension) || NO_SCRIPTS.contains(&extension),
     };
     is_document || paths::matches(DOCUMENT_FOLDERS, path)

@@ -92,7 +92,8 @@ impl Judge<'_> {
         let mut all =
             stated.map_or_else(Vec::new, |stated| self.with_versions(place, stated, installer));
         let is_settled = !all.is_empty() && stated.is_some_and(|stated| stated.is_certain);
-        if !is_settled && variable_ending(place.rest_of_line().as_bytes()).is_none() {
+        let is_variable = variable_ending(place.rest_of_line().as_bytes()).is_some();
+        if !is_settled && !is_variable && !place.is_end_of_module() {
             let mut readings = self.without_version(place, installer);
             if readings.is_empty() && stated.is_none() && self.layout != Layout::Manifest {
                 readings = self.before_other_versions(place);

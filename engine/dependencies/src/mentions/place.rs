@@ -89,9 +89,12 @@ impl<'t> Place<'t> {
     ) -> bool {
         match ecosystem {
             _ if self.has_scope() || joint.is_none() && self.is_exclusion() => false,
+            // The repository's own build has made this file.
+            _ if self.before().ends_with("target/") => false,
             // Python's metadata also lists what only an extra needs.
             _ if self.rest_of_line.contains("extra ==") => false,
             Some(Maven) if self.before().ends_with(':') => self.may_follow_group(question),
+            _ if self.has_other_group_id(question) => false,
             Some(Maven) => {
                 has_group || joint == Some(Joint::Dash) && self.rest_of_line.contains(".jar")
             }
@@ -271,6 +274,15 @@ impl<'t> Place<'t> {
         group.is_empty()
             || group.contains(['$', '}'])
             || question.name().split_once(':').is_none_or(|parts| parts.0 == group)
+    }
+
+    /// Whether the name is an `artifactId` directly after the `groupId` of another package.
+    fn has_other_group_id(&self, question: &Question) -> bool {
+        let Some((asked, _)) = question.name().split_once(':') else { return false };
+        let Some(above) = self.above.strip_suffix("<artifactid>") else { return false };
+        let Some(above) = above.trim_end().strip_suffix("</groupid>") else { return false };
+        let group = above.rsplit('>').next().unwrap_or(above).trim();
+        !group.contains('$') && !group.eq_ignore_ascii_case(asked)
     }
 
     fn is_artifact(&self, question: &Question) -> bool {

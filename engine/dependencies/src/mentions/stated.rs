@@ -4,7 +4,7 @@
 
 use super::Style;
 use super::files::Layout;
-use super::place::{Place, QUOTES, is_name_char};
+use super::place::{Place, QUOTES, is_name_char, starts_with_digit};
 use super::record::NEARBY_LINES;
 use super::role::Role;
 use super::versions::{self, OPERATORS};
@@ -88,6 +88,9 @@ impl Place<'_> {
     pub(super) fn stated(&self, layout: Layout) -> Option<Stated> {
         let mut after = self.after_package();
         let joint = self.joint(after);
+        if self.is_title(after) {
+            return None;
+        }
         let found = self.beside(after, joint);
         if !found.is_empty() {
             return Some(Stated { joint, versions: found, is_certain: true });
@@ -130,7 +133,14 @@ impl Place<'_> {
         self.name.contains(['-', '_', '.', '/'])
     }
 
-    fn is_end_of_module(&self) -> bool {
+    /// Whether the name is a product's in a sentence, as in "requires JUnit 4.5 or later".
+    fn is_title(&self, after: &str) -> bool {
+        self.name.starts_with(char::is_uppercase)
+            && after.strip_prefix(' ').is_some_and(starts_with_digit)
+            && self.role(after) == Role::Word
+    }
+
+    pub(super) fn is_end_of_module(&self) -> bool {
         let path = &self.before()[self.lead().len()..];
         !self.name.contains('/') && MODULE_HOSTS.iter().any(|host| path.starts_with(host))
     }
@@ -244,7 +254,11 @@ impl Place<'_> {
         if !matches!(role, Role::Argument | Role::Word) || self.before().contains(" -") {
             parts.extend(self.start.rsplit(['{', '[', '<', '&', '(']).next());
         }
-        let keyed = Vec::from_iter(parts.iter().copied().flat_map(versions::keyed));
+        let mut keyed = Vec::from_iter(parts.iter().copied().flat_map(versions::keyed));
+        // The first word of a command is the program, as in `docker build --tag $IMAGE`.
+        if role == Role::Argument && self.lead().trim().is_empty() {
+            keyed.retain(|text| text != versions::UNKNOWN);
+        }
         if layout != Layout::Records || role == Role::Word {
             return Stated::nearby(keyed, Vec::new());
         }
@@ -269,13 +283,18 @@ impl Place<'_> {
             matches!(role, Role::Field | Role::Item) && (layout == Layout::Records || is_name);
         let record =
             if is_section || is_in_record { self.record_around() } else { self.record_within() };
-        let lines = record.fields.iter().chain(&record.nested).copied();
-        let keyed = Vec::from_iter(lines.flat_map(versions::keyed));
+        let mut keyed = Vec::from_iter(record.nested.iter().copied().flat_map(versions::keyed));
+        // Settings below another field often pass on a variable with the project's own version.
+        if is_in_record {
+            keyed.retain(|text| text != versions::UNKNOWN);
+        }
+        keyed.extend(record.fields.iter().copied().flat_map(versions::keyed));
         let mut others = Vec::new();
         if layout == Layout::Records && role != Role::Argument {
             others.extend(record.fields.iter().copied().flat_map(versions::unclaimed));
             if role == Role::Field && keyed.is_empty() && others.is_empty() {
                 others.extend(self.next_lines().flat_map(versions::keyed));
+                others.retain(|text| text != versions::UNKNOWN);
             }
         }
         let mut stated = Stated::nearby(keyed, others)?;

@@ -107,6 +107,11 @@ fn a_word_is_no_mention_because_a_version_is_near() {
         ("run.sh", "echo ${a}\nVERSION=1.20"),
         ("run.sh", "x = a(b)\nVERSION=1.20"),
         ("deps.bzl", "importpath = \"github.com/o/a\",\nversion = \"v1.0.0\","),
+        ("glide.yaml", "- package: github.com/o/a"),
+        ("run.sh", "a build --tag $IMAGE"),
+        ("run.sh", "scp a/target/a-1.0.jar host:"),
+        ("ci.yml", "- id: a\n  env:\n    TAG: ${{ inputs.tag }}"),
+        ("site.xml", "<title>Integration for the A 5.x client</title>"),
         ("times.json", "{\"<a>\": 1.8864719867706299}"),
         ("plot.ipynb", "{\n \"name\": \"a\",\n \"version\": 3\n}"),
         ("benchmarks/names_sample.txt", "a==1.0"),
@@ -115,6 +120,8 @@ fn a_word_is_no_mention_because_a_version_is_near() {
         assert_eq!(mentions("a", path, text), [], "{path}: {text}");
     }
     assert_eq!(mentions("x.io/o/a", "run.sh", "run y.io/o/a:1.0.0"), []);
+    let other = "<groupId>x.z</groupId>\n<artifactId>a</artifactId>\n<version>1.0</version>";
+    assert_eq!(mentions("x.y:a", "tools.xml", &format!("<b>x.y</b>\n{other}")), []);
 }
 
 #[test]
