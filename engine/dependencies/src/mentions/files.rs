@@ -143,10 +143,25 @@ const DOCUMENTS: &[&str] = &[
 /// The folders with documents, whatever their format.
 const DOCUMENT_FOLDERS: &[&str] = &["changes/**/*", "issue_template/**/*", "release-notes/**/*"];
 
-/// The names of the folders with build scripts, and the first words in the names of such scripts.
-const BUILD_WORDS: &[&str] = &[
-    "attributes",
+/// The first words in the names of build scripts.
+const BUILD_NAMES: &[&str] = &[
     "bootstrap",
+    "build",
+    "dependencies",
+    "deploy",
+    "deps",
+    "dodo",
+    "install",
+    "make",
+    "package",
+    "project",
+    "setup",
+    "tasks",
+    "versions",
+    "xmake",
+];
+const BUILD_FOLDERS: &[&str] = &[
+    "attributes",
     "build",
     "build-logic",
     "buildscripts",
@@ -155,24 +170,14 @@ const BUILD_WORDS: &[&str] = &[
     "ci",
     "cookbooks",
     "dagger",
-    "dependencies",
     "deploy",
-    "deps",
-    "dodo",
     "formula",
     "hack",
     "infra",
-    "install",
     "magefiles",
-    "make",
-    "package",
     "project",
     "recipes",
     "scripts",
-    "setup",
-    "tasks",
-    "versions",
-    "xmake",
 ];
 
 /// The folders in these are copied libraries, whose scripts and builds are not run.
@@ -218,7 +223,7 @@ fn is_prose_or_source(path: &str) -> bool {
         // `release-versions.txt` is none.
         "" | "txt" => {
             DOCUMENTS.contains(&first_word(stem))
-                && !has_word(stem, BUILD_WORDS)
+                && !has_word(stem, BUILD_NAMES)
                 && !path.contains("requirements")
         }
         "htm" | "html" => paths::matches(&["doc/**/*", "docs/**/*"], path),
@@ -232,14 +237,14 @@ fn first_word(stem: &str) -> &str {
 }
 
 fn is_build_script(path: &str, stem: &str) -> bool {
-    if stem.ends_with("_test") {
+    if stem.ends_with("_test") || stem.ends_with(".pb") {
         return false;
     }
-    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_WORDS.contains(&folder);
+    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_FOLDERS.contains(&folder);
     // As in `noxfile.py` and `gulpfile.babel.js`.
     let is_named_after_tool =
         first_word(stem).strip_suffix("file").is_some_and(|tool| !tool.is_empty());
-    BUILD_WORDS.contains(&first_word(stem))
+    BUILD_NAMES.contains(&first_word(stem))
         || is_named_after_tool
         || stem.starts_with('.')
         || stem.ends_with(".config")

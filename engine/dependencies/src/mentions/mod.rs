@@ -37,7 +37,7 @@ pub struct Mention {
     /// The text around the name, without control characters and backquotes.
     pub text: String,
     readings: Vec<Reading>,
-    /// Whether the version is joined to the name, as in `a@1.0`.
+    /// Whether the version is joined to the name, as in `a@1.0`. That of a file or tag, as in `a-1.0`, is not.
     is_joined: bool,
 }
 
@@ -159,6 +159,7 @@ impl Judge<'_> {
                 }
                 _ if place.is_in_sentence() || !self.has_group => {}
                 None if place.is_key_of_text() => {}
+                Some(Ecosystem::Npm) if place.is_of_list() => {}
                 _ => readings.push(Reading { ecosystem, version: Some(Version::Unknown) }),
             }
         }
@@ -247,7 +248,8 @@ impl Question {
                 continue;
             }
             let stated = place.stated(judge.layout);
-            let is_joined = stated.as_ref().is_some_and(|stated| stated.joint.is_some());
+            let joint = stated.as_ref().and_then(|stated| stated.joint);
+            let is_joined = joint.is_some_and(|joint| joint != Joint::Dash);
             for readings in judge.read(&place, stated.as_ref()) {
                 if found.iter().all(|one| one.readings != readings || one.is_joined != is_joined) {
                     found.push(Mention { line, text: place.excerpt(), readings, is_joined });

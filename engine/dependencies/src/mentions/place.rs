@@ -5,6 +5,7 @@ use std::ops::Range;
 use aeterna_files::text::without_mark;
 
 use super::Style;
+use super::role::Role;
 use super::stated::Joint;
 use crate::Ecosystem::{self, Actions, Cargo, Docker, Go, Maven, Npm, Python};
 use crate::{Question, Version};
@@ -115,7 +116,8 @@ impl<'t> Place<'t> {
     ) -> bool {
         match ecosystem {
             Maven => style == Style::List && has_group && self.is_artifact(question),
-            Docker => self.is_image(question),
+            Docker => self.is_image(question, style),
+            Go if !self.is_distinct() => false,
             Python => {
                 style == Style::List && self.is_item(ecosystem) && !self.is_other_python_word()
             }
@@ -240,7 +242,7 @@ impl<'t> Place<'t> {
         starts && ends
     }
 
-    /// Whether an item is an extra, a classifier, an imported module or the value of an unrelated variable.
+    /// Whether an item is an extra, a classifier, an imported module, a key, a folder or the value of an unrelated variable.
     fn is_other_python_word(&self) -> bool {
         let before = self.before();
         let bracket = before.rsplit_once('[').filter(|parts| !parts.1.contains(']'));
@@ -253,7 +255,19 @@ impl<'t> Place<'t> {
             && !["requir", "dep", "install"].iter().any(|key| before.contains(key));
         let next = self.below.trim_start().strip_prefix('.');
         let is_code = next.is_some_and(|method| method.starts_with(char::is_alphabetic));
-        is_in_extras || is_value || is_code || before.contains(" :: ")
+        let is_key = self.rest_of_line.trim_start_matches(QUOTES).starts_with(": ");
+        let is_folder = before.trim_end_matches(QUOTES).ends_with(" / ");
+        is_in_extras || is_value || is_code || is_key || is_folder || before.contains(" :: ")
+    }
+
+    /// Whether the name is a quoted item or the key of a list. npm's tools write a package as neither.
+    pub(super) fn is_of_list(&self) -> bool {
+        let Some(rest) = self.rest_of_line.strip_prefix('"') else { return false };
+        let is_key = rest
+            .trim_start()
+            .strip_prefix(':')
+            .is_some_and(|value| value.trim_start().starts_with('['));
+        self.before().ends_with('"') && (is_key || self.role(self.rest_of_line) == Role::Item)
     }
 
     /// Whether the name is a key with a text as its value, as in `digest: b5:648a`.
@@ -319,7 +333,7 @@ impl<'t> Place<'t> {
         format!("{}{}", registry.rsplit("://").next().unwrap_or(registry), self.name)
     }
 
-    fn is_image(&self, question: &Question) -> bool {
+    fn is_image(&self, question: &Question, style: Style) -> bool {
         if self.rest_of_line.starts_with(|c| is_name_char(c) || c == '/') {
             return false;
         }
@@ -328,8 +342,10 @@ impl<'t> Place<'t> {
         let is_run = || has(&["docker", "podman"]) && has(&["run", "pull", "create"]);
         let has_tag = self.rest_of_line.starts_with([':', '@']);
         let has_folder = self.before().ends_with('/') || self.name.contains('/');
+        // In a manifest, a repository has the source.
+        let is_repository = key == "repository" && style != Style::Foreign;
         let is_image = key == "image"
-            || has_folder && (key == "repository" || is_run()) && !self.is_in_url()
+            || has_folder && (is_repository || is_run()) && !self.is_in_url()
             || has_tag && (key.ends_with("image") || self.prefix().contains("image=") || is_run());
         is_image && question.is_about(Docker, &self.image())
     }

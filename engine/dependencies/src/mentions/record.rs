@@ -30,7 +30,7 @@ fn is_field(line: &str) -> bool {
 }
 
 fn is_comment(line: &str) -> bool {
-    line.trim_start().starts_with('#') || line.trim_start().starts_with("//")
+    ["#", "//", "<?"].iter().any(|mark| line.trim_start().starts_with(mark))
 }
 
 impl<'t> Place<'t> {

@@ -21,7 +21,7 @@ pub(super) enum Role {
     Argument,
     /// A word of a sentence.
     Word,
-    /// A folder in a path, the use of a variable, or a closing tag.
+    /// A folder in a path, the use of a variable, a closing tag, or the language of a block of code.
     Fragment,
 }
 
@@ -30,11 +30,18 @@ fn is_plain_word(word: &str) -> bool {
     !word.is_empty() && word.chars().all(char::is_alphabetic)
 }
 
+pub(super) fn has_option(text: &str) -> bool {
+    let is_option = |word: &str| word.starts_with('-') && word.contains(char::is_alphabetic);
+    text.split(' ').skip(1).any(is_option)
+}
+
 impl Place<'_> {
     /// `after` is the line after the package.
     pub(super) fn role(&self, after: &str) -> Role {
         let is_continued = after.starts_with(|c| is_name_char(c) || "/@".contains(c));
-        if is_continued || ["$", "${", "$(", "</"].iter().any(|end| self.before().ends_with(end)) {
+        let is_marked =
+            ["$", "${", "$(", "</", "```"].iter().any(|end| self.before().ends_with(end));
+        if is_continued || is_marked {
             return Role::Fragment;
         }
         let lead = self.lead();
@@ -68,12 +75,9 @@ impl Place<'_> {
     }
 
     fn role_among_words(&self, after: &str) -> Role {
-        let before = self.start.rsplit(' ').skip(1).take_while(|word| is_plain_word(word));
+        let before = self.start.rsplit([' ', '>']).skip(1).take_while(|word| is_plain_word(word));
         let behind = after.split(' ').skip(1).take_while(|word| is_plain_word(word));
-        if before.chain(behind).take(SENTENCE_WORDS).count() == SENTENCE_WORDS {
-            Role::Word
-        } else {
-            Role::Argument
-        }
+        let count = before.chain(behind).take(SENTENCE_WORDS).count();
+        if count == SENTENCE_WORDS && !has_option(after) { Role::Word } else { Role::Argument }
     }
 }

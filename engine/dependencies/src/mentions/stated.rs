@@ -6,7 +6,7 @@ use super::Style;
 use super::files::Layout;
 use super::place::{Place, QUOTES, is_name_char, starts_with_digit};
 use super::record::NEARBY_LINES;
-use super::role::Role;
+use super::role::{Role, has_option};
 use super::versions::{self, OPERATORS};
 use crate::Ecosystem::{self, Docker, Go, Maven, Python};
 use crate::question::variable_ending;
@@ -110,6 +110,9 @@ impl Place<'_> {
             return Stated::nearby(Vec::new(), vec![major.to_owned()]);
         }
         let role = self.role(after);
+        if role == Role::Fragment {
+            return self.in_url(after, layout);
+        }
         if role == Role::Key
             && let Some(value) = own_value(after)
         {
@@ -238,11 +241,18 @@ impl Place<'_> {
         Stated::nearby(Vec::new(), versions::within(value))
     }
 
-    /// The versions in the same object, element or command, as in `{name: a, version: 1.0}`.
-    fn in_statement(&self, after: &str, role: Role, layout: Layout) -> Option<Stated> {
-        if role == Role::Fragment {
+    /// The versions in the rest of a URL that has the name as a folder.
+    fn in_url(&self, after: &str, layout: Layout) -> Option<Stated> {
+        if layout != Layout::Records || !self.is_in_url() || !after.starts_with('/') {
             return None;
         }
+        let path = after.split(|c: char| c.is_whitespace() || QUOTES.contains(&c)).next()?;
+        let folders = path.rsplit_once('/')?.0;
+        Stated::nearby(Vec::new(), versions::within(folders))
+    }
+
+    /// The versions in the same object, element or command, as in `{name: a, version: 1.0}`.
+    fn in_statement(&self, after: &str, role: Role, layout: Layout) -> Option<Stated> {
         let mut rest = after.to_owned();
         for line in self.below.lines().skip(1).take(NEARBY_LINES) {
             if !rest.ends_with(" \\") && !rest.ends_with(" `") {
@@ -250,13 +260,17 @@ impl Place<'_> {
             }
             rest.push_str(line);
         }
+        let is_among_words = matches!(role, Role::Argument | Role::Word);
         let mut parts = vec![until_end(&rest)];
-        if !matches!(role, Role::Argument | Role::Word) || self.before().contains(" -") {
+        if !is_among_words || has_option(self.before()) || self.is_in_url() {
             parts.extend(self.start.rsplit(['{', '[', '<', '&', '(']).next());
         }
         let mut keyed = Vec::from_iter(parts.iter().copied().flat_map(versions::keyed));
         // The first word of a command is the program, as in `docker build --tag $IMAGE`.
-        if role == Role::Argument && self.lead().trim().is_empty() {
+        let lead = self.lead().trim();
+        let is_program = lead.is_empty() || lead.ends_with([':', ';', '&', '|', '(']);
+        let is_installed = has_option(parts[0]) && !is_program;
+        if is_among_words && !is_installed {
             keyed.retain(|text| text != versions::UNKNOWN);
         }
         if layout != Layout::Records || role == Role::Word {
@@ -289,10 +303,18 @@ impl Place<'_> {
             keyed.retain(|text| text != versions::UNKNOWN);
         }
         keyed.extend(record.fields.iter().copied().flat_map(versions::keyed));
+        // So do the lines around a list or a command.
+        let is_assigned =
+            self.lead().trim_end_matches(QUOTES).trim_end().ends_with([':', '=', '>']);
+        if role != Role::Key && !is_assigned {
+            keyed.retain(|text| text != versions::UNKNOWN);
+        }
         let mut others = Vec::new();
         if layout == Layout::Records && role != Role::Argument {
             others.extend(record.fields.iter().copied().flat_map(versions::unclaimed));
             if role == Role::Field && keyed.is_empty() && others.is_empty() {
+                let majors = record.fields.iter().copied().filter_map(versions::major_of_field);
+                others.extend(majors.map(str::to_owned));
                 others.extend(self.next_lines().flat_map(versions::keyed));
                 others.retain(|text| text != versions::UNKNOWN);
             }

@@ -64,7 +64,7 @@ fn is_release(word: &str) -> bool {
         0 | 1 => false,
         2 => {
             let minor = word.split(['.', '-']).nth(1).unwrap_or_default();
-            minor.len() <= 2 && minor.bytes().all(|byte| byte.is_ascii_digit())
+            (1..=2).contains(&minor.len()) && minor.bytes().all(|byte| byte.is_ascii_digit())
         }
         _ => !word.contains("..") && word.parse::<Ipv4Addr>().is_err(),
     }
@@ -100,10 +100,9 @@ fn operator<'t>(gap: &'t str, rest: &str) -> &'t str {
 
 /// Skips the bracket that ends a subscript or call before an assignment, as in `pins["a"] = "1.0"`.
 fn without_bracket(text: &str) -> &str {
-    match text.trim_start_matches(QUOTES).strip_prefix([']', ')']) {
-        Some(rest) if rest.starts_with([' ', '=']) && rest.trim_start().starts_with(OPERATORS) => {
-            rest
-        }
+    let rest = ["\"]", "']", ")"].into_iter().find_map(|end| text.strip_prefix(end));
+    match rest {
+        Some(rest) if rest.trim_start().starts_with('=') || rest.starts_with(" >= ") => rest,
         _ => text,
     }
 }
@@ -162,18 +161,30 @@ pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
     }
 }
 
-/// The version without a point that is all the rest of a field, as in `node: "14"` and `postgresql-11`.
+/// The version without a point that is all the rest of a field or folder, as in `node: "14"` and `postgresql-11`.
 pub(super) fn major(text: &str) -> Option<&str> {
     let start = text.trim_start_matches(|c| " \t:=-_".contains(c) || QUOTES.contains(&c));
     let gap = &text[..text.len() - start.len()];
     let (word, rest) = split_word(start);
-    let is_whole = rest.trim().is_empty() || rest.starts_with(['"', '\'', ',', ']']);
+    let is_whole = rest.trim().is_empty() || rest.starts_with(['"', '\'', ',', ']', '/']);
     // 0 and 1 are switches, larger numbers are ports and sizes, and JSON has no quotes around a count.
     let is_count = gap.starts_with('"') && !gap.ends_with(QUOTES);
-    let number = word.trim_start_matches('v').parse::<u8>();
-    let is_major = number.is_ok_and(|number| (2..100).contains(&number));
+    let is_small = word.parse::<u8>().is_ok_and(|number| (2..100).contains(&number));
+    let is_marked = word.strip_prefix('v').is_some_and(|number| number.parse::<u32>().is_ok());
+    let is_date = word.starts_with("20") && word.len() >= "20YYMMDD".len();
     let is_any = word == "*" && gap.ends_with(QUOTES) || MOVING_TAGS.contains(&word);
-    (!gap.is_empty() && is_whole && (is_major && !is_count || is_any)).then_some(word)
+    let is_version =
+        (is_small || is_date) && !is_count || is_marked || is_any || pinned(word).is_some();
+    (!gap.is_empty() && is_whole && is_version).then_some(word)
+}
+
+/// The number that is the value of a line's first key, unless it is written like a count.
+pub(super) fn major_of_field(line: &str) -> Option<&str> {
+    let value = &line[line.find([':', '='])?..];
+    let word = major(value)?;
+    let is_count = value[1..].trim().trim_end_matches(',') == word && starts_with_digit(word);
+    let is_short = word.trim_start_matches('v').parse::<u8>().is_ok();
+    (is_short && !is_count).then_some(word)
 }
 
 /// The versions that follow keys such as `version`, `newTag` and `--rev`.

@@ -125,10 +125,16 @@ pub(crate) fn variable_ending(rest: &[u8]) -> Option<usize> {
         [Some(word), None, ..] | [Some([]), Some(word), None, _] => {
             is_among(word, &VERSION_WORDS) || is_among(word, &["imagetag", "imageversion"])
         }
-        [Some([]), Some(_), Some(word), None] => is_among(word, &["version", "tag"]),
+        [Some([]), Some(first), Some(second), None] => {
+            is_among(first, &["version"]) || is_among(second, &["version", "tag"])
+        }
         _ => false,
     };
-    is_ending.then_some(length)
+    // A comparison follows another package's name or a variable that is only tested, as in `yaml-env-tag>=0.1`.
+    let next = rest[length..].strip_prefix(b" ").unwrap_or(&rest[length..]);
+    let is_compared =
+        matches!(next, [b'<' | b'>' | b'=' | b'!' | b'~', b'=', ..] | [b'>', b'>', ..]);
+    (is_ending && !is_compared).then_some(length)
 }
 
 fn is_separator(byte: u8) -> bool {
