@@ -4,14 +4,14 @@ use super::place::Place;
 
 /// The lines on each side of a name that may have its version.
 pub(super) const NEARBY_LINES: usize = 5;
-/// The following fields of its own record that may have it, however long their values are.
+/// The following fields of its own record that may have it, and the nested lines of those.
 const MAX_FIELDS: usize = 10;
 
 #[derive(Default)]
 pub(super) struct Record<'t> {
     /// The first lines of the record's own fields.
     pub(super) fields: Vec<&'t str>,
-    /// The further lines of those fields that are near the name.
+    /// The further lines of those fields.
     pub(super) nested: Vec<&'t str>,
 }
 
@@ -48,7 +48,22 @@ impl<'t> Place<'t> {
                 record.fields.push(line);
             }
         }
+        record.fields.extend(self.further_items());
         record
+    }
+
+    /// The lines of a list that has one field or argument in each item, as in `- name: a` and `- version: 1.0`.
+    fn further_items(&self) -> Vec<&'t str> {
+        let column = key_column(self.start);
+        if indent(self.start) == column {
+            return Vec::new();
+        }
+        let key = self.start.split_once(':').map(|parts| parts.0);
+        let is_further = |line: &&str| {
+            let repeats_key = key.is_some() && line.split_once(':').map(|parts| parts.0) == key;
+            indent(line) == indent(self.start) && key_column(line) == column && !repeats_key
+        };
+        self.lines_below().take(NEARBY_LINES).take_while(is_further).collect()
     }
 
     /// The block that the name's line begins.
@@ -74,16 +89,17 @@ impl<'t> Place<'t> {
 
     fn record_below(&self, column: usize) -> Record<'t> {
         let mut record = Record::default();
-        // Without indentation, an empty line is all that ends a record.
-        let lines = self.lines_below().filter(|line| column == 0 || !line.trim().is_empty());
+        // Without indentation or sections, an empty line is all that ends a record.
+        let is_flat = column == 0 && !self.start.starts_with('[');
+        let lines = self.lines_below().filter(|line| is_flat || !line.trim().is_empty());
         let lines = lines.take_while(|line| is_field(line) && indent(line) >= column);
-        for (number, line) in lines.enumerate() {
+        for line in lines {
             if record.fields.len() == MAX_FIELDS {
                 break;
             }
             if record.fields.first().is_none_or(|first| indent(line) <= indent(first)) {
                 record.fields.push(line);
-            } else if number < NEARBY_LINES {
+            } else if record.nested.len() < MAX_FIELDS {
                 record.nested.push(line);
             }
         }

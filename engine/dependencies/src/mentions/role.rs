@@ -1,6 +1,6 @@
 //! Tells a name that is data from one that is a word of a text, without knowing the file's format.
 
-use super::place::{Place, QUOTES, is_name_char};
+use super::place::{Place, QUOTES, is_name_char, starts_with_digit};
 
 /// The characters that end the text before a value, and those that begin the text after it.
 const OPENING: [char; 10] = [':', '=', '>', '<', ',', '[', '(', '{', '|', ';'];
@@ -38,9 +38,9 @@ pub(super) fn has_option(text: &str) -> bool {
 impl Place<'_> {
     /// `after` is the line after the package.
     pub(super) fn role(&self, after: &str) -> Role {
-        let is_continued = after.starts_with(|c| is_name_char(c) || "/@".contains(c));
-        let is_marked =
-            ["$", "${", "$(", "</", "```"].iter().any(|end| self.before().ends_with(end));
+        let is_continued = after.starts_with(|c| is_name_char(c) || "/@*".contains(c));
+        let before = self.before().trim_end_matches(is_name_char);
+        let is_marked = ["$", "${", "$(", "</", "```"].iter().any(|end| before.ends_with(end));
         if is_continued || is_marked {
             return Role::Fragment;
         }
@@ -76,7 +76,8 @@ impl Place<'_> {
 
     fn role_among_words(&self, after: &str) -> Role {
         let before = self.start.rsplit([' ', '>']).skip(1).take_while(|word| is_plain_word(word));
-        let behind = after.split(' ').skip(1).take_while(|word| is_plain_word(word));
+        let behind = after.split(' ').skip(1).skip_while(|word| starts_with_digit(word));
+        let behind = behind.take_while(|word| is_plain_word(word));
         let count = before.chain(behind).take(SENTENCE_WORDS).count();
         if count == SENTENCE_WORDS && !has_option(after) { Role::Word } else { Role::Argument }
     }

@@ -88,19 +88,15 @@ impl Place<'_> {
     pub(super) fn stated(&self, layout: Layout) -> Option<Stated> {
         let mut after = self.after_package();
         let joint = self.joint(after);
-        if self.is_title(after) {
+        let is_markup = layout == Layout::Text && self.before().ends_with('<');
+        if is_markup || self.is_title(after) {
             return None;
         }
         let found = self.beside(after, joint);
         if !found.is_empty() {
             return Some(Stated { joint, versions: found, is_certain: true });
         }
-        if let Some(length) = variable_ending(after.as_bytes()) {
-            after = &after[length..];
-            if !matches!(after.trim_start_matches(QUOTES).trim(), "{" | ":") {
-                return None;
-            }
-        }
+        after = &after[variable_ending(after.as_bytes()).unwrap_or(0)..];
         if self.is_end_of_module() {
             return None;
         }
@@ -111,14 +107,16 @@ impl Place<'_> {
         }
         let role = self.role(after);
         if role == Role::Fragment {
-            return self.in_url(after, layout);
+            return self.in_url(after, layout).or_else(|| self.in_line(&[after], layout));
         }
         if role == Role::Key
             && let Some(value) = own_value(after)
         {
             return self.in_value(value, layout);
         }
-        self.in_statement(after, role, layout).or_else(|| self.in_record(role, layout))
+        self.in_statement(after, role, layout)
+            .or_else(|| self.in_record(role, layout))
+            .or_else(|| self.in_line(&[self.start, after], layout))
     }
 
     /// The versions after a name that may belong to something else: a variable, or any near a name that is no common word.
@@ -141,6 +139,7 @@ impl Place<'_> {
         self.name.starts_with(char::is_uppercase)
             && after.strip_prefix(' ').is_some_and(starts_with_digit)
             && self.role(after) == Role::Word
+            && versions::unmistakable(after).is_empty()
     }
 
     pub(super) fn is_end_of_module(&self) -> bool {
@@ -153,6 +152,12 @@ impl Place<'_> {
         let rest = self.rest_of_line();
         let rest = rest.strip_prefix(".git").unwrap_or(rest);
         let rest = rest.strip_prefix(".js").unwrap_or(rest);
+        // As in `a.1.0` and `a.v1.0`.
+        if let Some(version) = rest.strip_prefix('.')
+            && starts_with_digit(version.trim_start_matches('v'))
+        {
+            return version;
+        }
         if let Some(tag) = TAG_PATHS.iter().find_map(|path| rest.strip_prefix(path)) {
             return tag;
         }
@@ -213,7 +218,13 @@ impl Place<'_> {
             && !after.starts_with(":/")
             && !after.starts_with("::");
         let found = versions::leading(after, is_expected);
-        if found.is_empty() && is_expected && self.has_branch_or_tag(after, joint) {
+        if !found.is_empty() || !is_expected {
+            return found;
+        }
+        // As in `a@npm:1.0` and `a:release-1.0`.
+        let word = after.split(|c: char| c.is_whitespace() || QUOTES.contains(&c)).next();
+        let found = versions::within(word.unwrap_or(after));
+        if found.is_empty() && self.has_branch_or_tag(after, joint) {
             return vec![versions::UNKNOWN.to_owned()];
         }
         found
@@ -231,14 +242,27 @@ impl Place<'_> {
     }
 
     fn in_value(&self, value: &str, layout: Layout) -> Option<Stated> {
-        // The value of a common word may be any text, address or number.
-        let is_other = value.contains(' ')
-            || value.contains('/') && !self.is_distinct()
+        // The value of a common word may be any address or number.
+        let is_other = value.contains('/') && !self.is_distinct()
             || value.trim_end_matches(['}', ']']).parse::<f64>().is_ok();
         if layout != Layout::Records || is_other {
             return None;
         }
+        if value.contains(' ') {
+            return self.in_line(&[value], layout);
+        }
         Stated::nearby(Vec::new(), versions::within(value))
+    }
+
+    /// The last resort: versions with three numbers in parts of the line, whatever the words around them are.
+    fn in_line(&self, parts: &[&str], layout: Layout) -> Option<Stated> {
+        // Sentences capitalise the names of products.
+        if layout != Layout::Records
+            || self.name.starts_with(char::is_uppercase) && self.is_in_sentence()
+        {
+            return None;
+        }
+        Stated::nearby(Vec::new(), parts.iter().copied().flat_map(versions::unmistakable).collect())
     }
 
     /// The versions in the rest of a URL that has the name as a folder.
@@ -312,6 +336,9 @@ impl Place<'_> {
         let mut others = Vec::new();
         if layout == Layout::Records && role != Role::Argument {
             others.extend(record.fields.iter().copied().flat_map(versions::unclaimed));
+            if keyed.is_empty() && others.is_empty() {
+                others.extend(record.nested.iter().copied().flat_map(versions::unmistakable));
+            }
             if role == Role::Field && keyed.is_empty() && others.is_empty() {
                 let majors = record.fields.iter().copied().filter_map(versions::major_of_field);
                 others.extend(majors.map(str::to_owned));

@@ -254,6 +254,13 @@ pub(super) fn unclaimed(text: &str) -> Vec<String> {
     all
 }
 
+/// Those of the [`unclaimed`] versions that have three numbers, and so can be little else.
+pub(super) fn unmistakable(text: &str) -> Vec<String> {
+    let mut all = unclaimed(text);
+    all.retain(|found| count_numbers(found.trim_start_matches(OPERATORS)) >= 3);
+    all
+}
+
 /// The versions among the parts of one word, as in `stable-1.20` and `jar:tests:4.2.0`.
 pub(super) fn within(word: &str) -> Vec<String> {
     let parts = word.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');

@@ -99,16 +99,26 @@ fn is_qualified(before: &[u8], rest: &[u8]) -> bool {
     let mut words = start.rsplit(|byte| !byte.is_ascii_alphabetic());
     let Some(word) = words.find(|word| !word.is_empty()) else { return false };
     let is_among = |all: &[&str]| all.iter().any(|one| one.as_bytes() == word);
-    // A plural is a table of packages, as in `dependencies.serde` and `tools.node`.
+    // A plural is a table of packages, as in `dependencies.serde`. So is any word in `ext.guava = '31.1'`.
     let next = rest.iter().take(MAX_ENDING_BYTES).find(|byte| !b" \"'".contains(byte));
     let is_key = next.is_some_and(|byte| b"=:]{>".contains(byte));
-    let is_table = last == b'.' && word.ends_with(b"s") && is_key;
+    let is_table = last == b'.' && is_key && (word.ends_with(b"s") || assigns_release(rest));
     is_table || is_among(&VERSION_PREFIXES) || last != b'.' && is_among(&LANGUAGES)
+}
+
+/// Whether a key without quotes has a version as its value. Quotes surround a whole name, as in `"lodash.merge"`.
+fn assigns_release(rest: &[u8]) -> bool {
+    let gap =
+        rest.iter().take(MAX_ENDING_BYTES).take_while(|byte| b" =:>\"'".contains(byte)).count();
+    !matches!(rest, [b'"' | b'\'', ..]) && starts_with_release(&rest[gap..])
 }
 
 /// Whether a text begins with a version of two or more numbers, as the rests of `go1.20` and `helm-v3.9.0` do.
 fn starts_with_release(rest: &[u8]) -> bool {
-    let rest = rest.strip_prefix(b"-").or_else(|| rest.strip_prefix(b"_")).unwrap_or(rest);
+    let rest = match rest {
+        [first, others @ ..] if is_separator(*first) => others,
+        _ => rest,
+    };
     let rest = rest.strip_prefix(b"v").unwrap_or(rest);
     let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
     digits > 0 && matches!(rest[digits..], [b'.', b'0'..=b'9', ..])
