@@ -57,10 +57,10 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
     assert_eq!(grpc_notes(&server), [None, None]);
     forge.host.cut(true);
     assert_ne!(server.cli(&["repo", "sync", "acme/app", "--wait"]).code, 0);
-    soon("the gate fails", || gate() == 2);
-
-    let plain = server.cli(&["search", "\"forbidden\""]);
-    assert!(plain.code == 2 && plain.stderr.contains(NOTE), "{plain:?}");
+    // The waiting sync may make the repository stale before its failure does.
+    let plain = || server.cli(&["search", "\"forbidden\""]);
+    soon("the failure is named", || plain().stderr.contains(NOTE));
+    assert_eq!([gate(), plain().code], [2, 2]);
     assert_eq!(server.search("plan", "").json()["complete"], false);
     for target in
         ["/api/v1/search?", "/api/v1/search/counts?by=repo&", "/search?", "/.api/search/stream?"]
