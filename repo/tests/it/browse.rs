@@ -103,8 +103,17 @@ async fn a_file_that_is_too_large_for_blame_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_stays_readable_when_the_database_loses_it() {
+    lose_a_push(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_push_stays_readable_on_a_node_that_has_not_indexed_it_since_its_start() {
+    lose_a_push(true).await;
+}
+
+async fn lose_a_push(restarts: bool) {
     let (origin, node) = (Origin::with_file("file", "first"), Node::new());
-    let manager = node.open().await;
+    let mut manager = node.open().await;
     let id = add(&manager, &origin.url(), &["HEAD"]).await.id;
     let catalog = format!("sqlite://{}", node.data.path().join("catalog.db").display());
     let pool = SqlitePool::connect(&catalog).await.unwrap();
@@ -114,6 +123,11 @@ async fn a_push_stays_readable_when_the_database_loses_it() {
     origin.write("file", b"second");
     let pushed = origin.commit("second");
     sync(&manager, id).await;
+    if restarts {
+        manager.shutdown().await;
+        drop(manager);
+        manager = node.open().await;
+    }
 
     let go_back = "UPDATE codesearch_repositories SET indexed_at = (SELECT indexed_at FROM saved); \
         UPDATE codesearch_revisions SET commit_id = (SELECT commit_id FROM saved)";

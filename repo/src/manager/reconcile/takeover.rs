@@ -9,7 +9,7 @@ use std::sync::Arc;
 use aeterna_index::{IndexError, RepositoryId, Shard};
 
 use super::changes;
-use crate::catalog::{Catalog, CatalogError, JobKind, PageFilter, Record};
+use crate::catalog::{Catalog, CatalogError, JobKind, PageFilter, Record, millis};
 use crate::excluded::{has_other_exclusions, owner_of_exclusions};
 use crate::leftovers::{self, ManagedFolder};
 use crate::manager::state::attempts;
@@ -228,6 +228,11 @@ async fn plan_work(
     inner.schedule_commits(id);
     let shard = inner.index.shard_of(id)?;
     let difference = difference(&shard, repository);
+    if difference.is_none()
+        && let Some(indexed_at) = repository.indexed_at
+    {
+        inner.reconciler.note_recorded(id, millis(indexed_at));
+    }
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     inner.mirrors.note(id, |notes| notes.bytes = repository.size_bytes);
     if let Some(cluster) = &inner.cluster {

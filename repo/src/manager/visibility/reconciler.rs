@@ -47,7 +47,7 @@ pub(crate) struct Reconciler {
     /// Indexed by shard.
     turns: Vec<tokio::sync::Mutex<()>>,
     jobs: Mutex<HashMap<RepositoryId, JobState>>,
-    /// The earliest `indexed_at` that a record can have after this node's last job, in milliseconds.
+    /// The earliest `indexed_at` that a record can have after this node's takeover or last job, in milliseconds.
     recorded: Mutex<HashMap<RepositoryId, i64>>,
     /// Owned repositories whose record could not be read, or whose attributes could not be written.
     unfinished: Mutex<HashSet<RepositoryId>>,
@@ -90,12 +90,12 @@ impl Reconciler {
         self.unfinished.lock().iter().copied().collect()
     }
 
-    /// Notes that the catalog has accepted a job's result, which was sent at `sent_at`.
-    pub(crate) fn note_recorded(&self, id: RepositoryId, sent_at: i64) {
-        self.recorded.lock().insert(id, sent_at);
+    /// Notes that the catalog has recorded the commits of the index, at `at` or later.
+    pub(crate) fn note_recorded(&self, id: RepositoryId, at: i64) {
+        self.recorded.lock().insert(id, at);
     }
 
-    /// Returns whether a record lacks a result that the catalog has accepted from this node, as after a failover.
+    /// Returns whether a record lacks a result that this node has seen in the catalog, as after a failover.
     pub(crate) fn lacks_last_job(&self, repository: &Repository) -> bool {
         repository.indexed_at.map(millis) < self.recorded.lock().get(&repository.id).copied()
     }
