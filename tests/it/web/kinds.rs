@@ -99,7 +99,7 @@ fn every_search_leads_to_the_other_kinds_and_back() {
 #[test]
 fn a_repository_counts_once_for_its_name_and_its_files() {
     let server = Server::start();
-    let all = [("lodash", "lodash"), ("lodash-docs", "a"), ("shop", "lodash 4"), ("other", "b")]
+    let all = [("lodash", "lodash"), ("lodash-docs", "a"), ("shop", "a lodash"), ("other", "b")]
         .map(|(name, text)| Git::with_files(name, &[("notes.txt", text.as_bytes())]));
     for git in &all {
         server.add_whole(&git.url());
