@@ -25,7 +25,7 @@ use crate::{Ecosystem, Entry, Question, Version, declared};
 /// Begins the comment in which a Python script lists its packages (PEP 723).
 pub const INLINE_METADATA: &str = "# /// script";
 /// A file with more occurrences of a name is reported at the next one.
-const MAX_PLACES: usize = 65_536;
+const MAX_PLACES: usize = 16_384;
 /// So is a file with more mentions that differ in their ecosystems or versions.
 const MAX_MENTIONS: usize = 16;
 
