@@ -104,6 +104,7 @@ pub(crate) static PAGES: &[Page] = pages![
         "decisions/0018-long-lines-and-random-data"
         "decisions/0019-reads-need-no-leader"
         "decisions/0020-owners-swap-with-their-replicas"
+        "decisions/0021-every-node-holds-the-credentials"
     ];
 ];
 
