@@ -126,7 +126,8 @@ fn queries_cover_hidden_files_that_are_committed_and_name_the_others() {
 
 #[test]
 fn an_ignore_file_in_a_folder_without_git_hides_nothing_from_a_gate() {
-    let (folder, user) = (tempfile::tempdir().unwrap(), User::new());
+    let folder = tempfile::tempdir().unwrap();
+    let user = User::new();
     let root = folder.path();
     write(root, "a.txt", "hay\n");
     write(root, ".ignore", "built/\n.cache/\n");

@@ -379,7 +379,7 @@ mod tests {
             assert_eq!(failure.reason, "HTTP 403, permission denied");
         }
         assert_eq!(newest.load(Ordering::SeqCst), 1);
-        // This revokes the token.
+        // The server accepts only its newest token, so the client's is now revoked.
         newest.fetch_add(1, Ordering::SeqCst);
         assert!(vault.read("secret/git", "token").await.is_ok());
     }
