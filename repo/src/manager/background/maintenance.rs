@@ -104,14 +104,37 @@ fn request_quiet_merge(inner: &Inner, schedule: &mut MergeSchedule) -> bool {
     true
 }
 
+/// The errors of the shards that a sweep goes on without, by number.
+#[derive(Default)]
+struct Failures(BTreeMap<u32, ManagerError>);
+
+impl Failures {
+    /// Returns whether the shard's step was due and has succeeded. Only a full disk concerns the other shards too.
+    fn record(
+        &mut self,
+        shard: u32,
+        step: Result<bool, ManagerError>,
+    ) -> Result<bool, ManagerError> {
+        match step {
+            Err(error) if !error.is_disk_full() => {
+                self.0.insert(shard, error);
+                Ok(false)
+            }
+            step => step,
+        }
+    }
+}
+
 fn sweep(inner: &Arc<Inner>, deferrals: &mut Deferrals) -> Result<(), ManagerError> {
+    let mut failures = Failures::default();
     for shard in inner.ownership.owned_shards() {
-        content_check::complete(inner, &shard)?;
+        failures.record(shard.number(), content_check::complete(inner, &shard).map(|()| false))?;
     }
     let (mut busy, mut behind_symbols) = (true, Deferral::new(MAINTENANCE_DELAY));
     while busy && !inner.stopping() {
         busy = false;
         let mut shards = inner.ownership.owned_shards();
+        shards.retain(|shard| !failures.0.contains_key(&shard.number()));
         deferrals.retain(|number, _| shards.iter().any(|shard| shard.number() == *number));
         let crowded = inner.backlog.bulk.is_running().then(|| most_crowded(&shards)).flatten();
         let urgent = lacking_symbols(&inner.backlog, &inner.index);
@@ -125,7 +148,7 @@ fn sweep(inner: &Arc<Inner>, deferrals: &mut Deferrals) -> Result<(), ManagerErr
                 inner.backlog.bulk.set_deferred_maintenance(true);
                 if urgent.contains(&number) && inner.pauses.current().is_none() {
                     let result = extract_lasting_symbols(inner, &shard);
-                    busy |= finish_step(inner, result)?;
+                    busy |= failures.record(number, finish_step(inner, result))?;
                 }
                 continue;
             }
@@ -139,7 +162,7 @@ fn sweep(inner: &Arc<Inner>, deferrals: &mut Deferrals) -> Result<(), ManagerErr
                     return Ok(());
                 }
                 let result = maintain(inner, &shard);
-                if !finish_step(inner, result)? {
+                if !failures.record(number, finish_step(inner, result))? {
                     deferrals.remove(&number);
                     break;
                 }
@@ -149,7 +172,8 @@ fn sweep(inner: &Arc<Inner>, deferrals: &mut Deferrals) -> Result<(), ManagerErr
         }
         publish_deferrals(&inner.backlog, deferrals);
     }
-    report_ready_symbols(inner)
+    report_ready_symbols(inner)?;
+    failures.0.into_values().next().map_or(Ok(()), Err)
 }
 
 /// Runs one step, leaving out the segments of repositories that are set aside.
