@@ -5,7 +5,7 @@ use crate::harness::{Git, Server};
 
 #[test]
 fn a_finished_server_reports_its_sizes_and_offers_the_complete_query() {
-    let (large, huge) = ("a needle in a line\n".repeat(4_000), "needle\n".repeat(100_000));
+    let (large, huge) = ("a needle in a line\n".repeat(4_000), "needle\n".repeat(400_000));
     let files = [
         ("vendor/a/a.go", large.as_bytes()),
         ("vendor/b/b.go", large.as_bytes()),
@@ -55,4 +55,16 @@ fn a_change_of_a_long_line_is_found_across_its_units() {
         assert_eq!(found(&all(&server, &query)).len(), 1, "{query}");
     }
     assert!(found(&all(&server, "type:diff word00002xword00001x")).is_empty());
+}
+
+#[test]
+fn a_large_file_that_people_wrote_is_searched_in_the_commit_that_adds_it() {
+    let table = "a row of the table\n".repeat(40_000) + "needle\n";
+    let git = Git::with_files("made", &[("table.txt", table.as_bytes())]);
+    let server = Server::start();
+    server.add(&git.url());
+    server.cli(&["repo", "status", "--wait"]);
+    let added = answer(&server.search("type:diff added:needle", ""));
+    assert_eq!(found(&added).len(), 1);
+    assert_eq!(added["complete"], true, "{added}");
 }

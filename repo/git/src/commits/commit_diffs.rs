@@ -16,8 +16,7 @@ use crate::trees::remerge::{Changes, Text, resolution};
 use crate::trees::renames::find_renames;
 use crate::trees::tree::{Trees, unreadable};
 
-/// Limits on the size of a commit's changed lines: per file, per vendored or generated file, and in total.
-const FILE_BYTES: usize = 512 << 10;
+/// Limits on the size of a commit's changed lines: per vendored or generated file, and in total.
 const DERIVED_FILE_BYTES: usize = 32 << 10;
 const COMMIT_BYTES: usize = 16 << 20;
 /// Endings of the paths of lock files. People search them for the versions of dependencies, so only the limits of
@@ -146,8 +145,8 @@ fn file_diff(
     };
     let hunks: Vec<_> = hunks.into_iter().map(|hunk| (hunk.before, hunk.after)).collect();
     let mut file = FileDiff::new((old_path, path), status, (&old, &new), &hunks);
-    let limit = if file.is_derived() { DERIVED_FILE_BYTES } else { FILE_BYTES };
-    if file.bytes() > limit && !LOCK_FILES.iter().any(|end| path.ends_with(end.as_bytes())) {
+    let is_lock_file = LOCK_FILES.iter().any(|end| path.ends_with(end.as_bytes()));
+    if file.is_derived() && !is_lock_file && file.bytes() > DERIVED_FILE_BYTES {
         file.omit_lines();
     }
     Ok(file)
