@@ -265,11 +265,16 @@ fn searches_of_the_history_equal_git_log() {
     let subject = json!({"repository": "owner/made", "remark": "searched back to 2020-05-20"});
     assert_eq!(gap["subjects"], json!([subject]), "{gap}");
     assert_eq!(answer(&server.search("type:commit after:2020-06", ""))["complete"], true);
+    let status = server.cli(&["repo", "status", "--wait"]);
+    assert!(status.stdout.ends_with("done, 1 cut\n"), "{status:?}");
+    let note = "note: older commits of owner/made are not indexed; raise `history.max_commits`\n";
+    assert_eq!(status.stderr, note);
     server.add(&other.url());
     server.kill();
 
     let server = start(&[]);
     compare_commits(&server, &git);
+    assert!(server.cli(&["repo", "status", "--wait"]).stdout.ends_with("done\n"));
     compare_diffs(&server, &git);
     let everything = all(&server, "type:diff");
     let times: Vec<&str> =
@@ -418,7 +423,7 @@ fn the_history_of_a_hidden_repository_stays_hidden() {
     let before = answers();
     assert_eq!(found(&before[0]).len(), 1);
 
-    let large = "needle\n".repeat(100_000);
+    let large = "needle\n".repeat(400_000);
     let plans =
         Git::with_files("plans", &[("a.txt", b"needle qzxvv\n"), ("large.txt", large.as_bytes())]);
     guarded.add(ADMINISTRATOR, &plans.url());

@@ -7,6 +7,8 @@ use aeterna_repo::manager::{IndexingTotals, StageTotals};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::cut_histories::CutHistories;
+
 /// The progress of the repositories that the caller may find, without archived ones.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -17,6 +19,12 @@ pub struct IndexingStatus {
     pub definitions: IndexingStage,
     /// Its units are commits. Null if the history is turned off.
     pub history: Option<IndexingStage>,
+    /// The repositories with more commits than `history.max_commits`.
+    #[serde(default)]
+    pub limited_histories: CutHistories,
+    /// The repositories whose source lacks older commits, as a shallow clone does.
+    #[serde(default)]
+    pub shallow_histories: CutHistories,
     /// Whether a node has paused its indexing, as on a full disk.
     pub paused: bool,
     /// False if the numbers lack shards whose owner did not answer, or runs an earlier release.
@@ -61,6 +69,8 @@ impl From<IndexingTotals> for IndexingStatus {
             text,
             definitions: after_text(totals.definitions),
             history: totals.history.map(after_text),
+            limited_histories: totals.limited_histories.into(),
+            shallow_histories: totals.shallow_histories.into(),
             paused: totals.is_paused,
             complete: true,
         }
@@ -110,7 +120,17 @@ impl IndexingStatus {
             (Some(own), Some(other)) => own.merge(other),
             (own, other) => *own = own.or(*other),
         }
+        self.limited_histories.merge(&other.limited_histories);
+        self.shallow_histories.merge(&other.shallow_histories);
         self.paused |= other.paused;
+    }
+
+    /// Returns a sentence for each reason why histories are cut.
+    pub fn notes(&self) -> Vec<String> {
+        let limited = self.limited_histories.note("raise `history.max_commits`");
+        let shallow =
+            self.shallow_histories.note("deepen the shallow source, and run `aeterna repo sync`");
+        limited.into_iter().chain(shallow).collect()
     }
 
     pub fn is_pending(&self) -> bool {
@@ -126,7 +146,14 @@ impl IndexingStatus {
             self.row("text", &self.text, ""),
             self.row("definitions", &self.definitions, "file"),
         ];
-        rows.extend(self.history.map(|history| self.row("history", &history, "commit")));
+        if let Some(history) = &self.history {
+            let mut row = self.row("history", history, "commit");
+            let cut = self.limited_histories.count + self.shallow_histories.count;
+            if cut > 0 {
+                row.state = format!("{}, {} cut", row.state, grouped(cut));
+            }
+            rows.push(row);
+        }
         rows
     }
 
@@ -259,6 +286,8 @@ mod tests {
             text: done,
             definitions: done,
             history: Some(history),
+            limited_histories: CutHistories::default(),
+            shallow_histories: CutHistories::default(),
             paused: false,
             complete,
         };

@@ -40,6 +40,7 @@ pub mod connections;
 pub mod copies;
 pub mod counts;
 pub mod credentials;
+pub mod cut_histories;
 mod decoded;
 pub mod definitions;
 pub mod dependencies;

@@ -56,6 +56,9 @@ impl RepoCommands {
                 rows.map(|row| [row.name.to_owned(), row.repositories, row.units, row.state]);
             io::stdout().write_all(aligned(&rows.collect::<Vec<_>>()).as_bytes())?;
         }
+        for note in status.notes() {
+            eprintln!("note: {note}");
+        }
         if status.has_failures() {
             eprintln!("note: `aeterna repo list --state error` lists the failed repositories");
         }

@@ -367,7 +367,7 @@ settings! {
 
     /// Maximum number of commits per repository, newest first, that `type:diff` and `type:commit` search; 0 turns
     /// these and `rev:COMMIT` off, and deletes the index of the history. See [history.md](history.md).
-    history_max_commits: u64 = 100_000, "history.max_commits", "AETERNA_HISTORY_MAX_COMMITS", Some((0, 3_000_000));
+    history_max_commits: u64 = 2_000_000, "history.max_commits", "AETERNA_HISTORY_MAX_COMMITS", Some((0, 3_000_000));
 
     /// Forges to connect, as `[[connections]]` tables; see [forges.md](forges.md).
     connections: Connections = Connections::default(), "connections", "AETERNA_CONNECTIONS", None;

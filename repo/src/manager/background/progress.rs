@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::{NotInIndex, Visible};
-use aeterna_index::{Coverage, RepositoryId, RepositoryInfo, Shard};
+use aeterna_index::{Coverage, HistoryCut, RepositoryId, RepositoryInfo, Shard};
 
 use super::commit_index::reads_commits;
 use crate::blocking;
@@ -26,7 +26,19 @@ pub struct IndexingTotals {
     pub definitions: StageTotals,
     /// In commits; `None` if the history is turned off.
     pub history: Option<StageTotals>,
+    /// The names of the repositories with more commits than the limit.
+    pub limited_histories: Vec<String>,
+    /// The names of the repositories whose mirror lacks older commits.
+    pub shallow_histories: Vec<String>,
     pub is_paused: bool,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// The work on text, on definitions and on the history.
+    stages: [Vec<Work>; 3],
+    limited_histories: Vec<String>,
+    shallow_histories: Vec<String>,
 }
 
 impl RepoManager {
@@ -37,12 +49,16 @@ impl RepoManager {
     /// Adds up the visible repositories of some shards. Blocks.
     pub fn indexing_totals(&self, shards: &[Arc<Shard>], visible: &Visible) -> IndexingTotals {
         let inner = &self.inner;
-        let (stages, now) = (stages(inner, shards, visible), Instant::now());
+        let Progress { stages, limited_histories, shallow_histories } =
+            measure(inner, shards, visible);
+        let now = Instant::now();
         let totals = |stage: usize| inner.backlog.rates.lock()[stage].totals(&stages[stage], now);
         IndexingTotals {
             text: totals(0),
             definitions: totals(1),
             history: inner.max_commits.get().is_some_and(|limit| *limit > 0).then(|| totals(2)),
+            limited_histories,
+            shallow_histories,
             is_paused: inner.pauses.current().is_some(),
         }
     }
@@ -69,7 +85,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
         } else {
             let inner = Arc::clone(&inner);
             let sample = move || {
-                let stages = stages(&inner, &inner.ownership.owned_shards(), &Visible::All);
+                let stages = measure(&inner, &inner.ownership.owned_shards(), &Visible::All).stages;
                 for (rate, all) in inner.backlog.rates.lock().iter_mut().zip(&stages) {
                     rate.record(all, started);
                 }
@@ -84,15 +100,14 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     }
 }
 
-/// Returns the work on text, on definitions and on the history.
-fn stages(inner: &Inner, shards: &[Arc<Shard>], visible: &Visible) -> [Vec<Work>; 3] {
-    let mut stages: [Vec<Work>; 3] = Default::default();
+fn measure(inner: &Inner, shards: &[Arc<Shard>], visible: &Visible) -> Progress {
+    let mut progress = Progress::default();
     let mut add = |stage: usize, info: &RepositoryInfo, standing: Standing, done: u64| {
         let is_stuck = standing != Standing::Ready && inner.running.attempts.is_set_aside(info.id);
         let standing = if is_stuck { Standing::Failed } else { standing };
         // A further part of a repository counts only while it keeps the whole from being ready.
         if standing != Standing::Ready || info.whole() == info.id {
-            stages[stage].push(Work { id: info.id, standing, done });
+            progress.stages[stage].push(Work { id: info.id, standing, done });
         }
     };
     let numbers: HashSet<u32> = shards.iter().map(|shard| shard.number()).collect();
@@ -131,10 +146,19 @@ fn stages(inner: &Inner, shards: &[Arc<Shard>], visible: &Visible) -> [Vec<Work>
                 let is_pending = unread.contains(&info.id) || tally.lacks_last_changes;
                 let read = tally.coverage.map_or(0, |coverage| coverage.commits);
                 add(2, info, standing(is_pending, tally.coverage.and_then(commits_left)), read);
+                match tally.coverage.and_then(|coverage| coverage.cut) {
+                    Some(HistoryCut::Limit(_)) => {
+                        progress.limited_histories.push(info.name.clone())
+                    }
+                    Some(HistoryCut::Missing(_)) => {
+                        progress.shallow_histories.push(info.name.clone())
+                    }
+                    None => {}
+                }
             }
         }
     }
-    stages
+    progress
 }
 
 /// Returns `None` for a history that an earlier version has begun.

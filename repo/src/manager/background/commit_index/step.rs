@@ -66,7 +66,7 @@ impl Step<'_> {
         let (Some(repository), Some(tips)) = (repository, shard.revisions(id)) else {
             return Ok(None);
         };
-        let known = shard.coverage(id).filter(|(_, coverage)| coverage.limit == limit);
+        let known = shard.coverage(id).filter(|(_, coverage)| holds_under(coverage, limit));
         let is_done = |(read, coverage): &(Tips, Coverage)| {
             // A shallow history is never done, because the missing commits may have arrived.
             *read == tips && is_read(coverage) && !is_shallow(coverage)
@@ -207,6 +207,12 @@ impl Step<'_> {
 
 pub(super) fn is_read(coverage: &Coverage) -> bool {
     coverage.unread.is_none() && coverage.is_current
+}
+
+/// Returns whether a listing of the commits under `limit` would have the same result.
+fn holds_under(coverage: &Coverage, limit: u64) -> bool {
+    let is_limited = matches!(coverage.cut, Some(HistoryCut::Limit(_)));
+    coverage.limit == limit || (!is_limited && coverage.limit < limit)
 }
 
 fn is_shallow(coverage: &Coverage) -> bool {
