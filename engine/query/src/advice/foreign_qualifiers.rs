@@ -1,5 +1,7 @@
 //! Advice on qualifiers of Zoekt, GitHub and Sourcegraph that this language lacks.
 
+use crate::syntax::qualifiers::Qualifier;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
     pub message: String,
@@ -31,6 +33,8 @@ pub(crate) fn advice(name: &str, value: &str) -> Option<Advice> {
         "pushed" => write(format!("updated:{value}")),
         "since" => write(format!("after:{value}")),
         "until" => write(format!("before:{value}")),
+        // `CODEOWNERS` names teams and people with `@`, which no organisation's name has.
+        "owner" if value.contains('@') => write(Qualifier::owned_by(value)),
         "owner" | "organization" | "organisation" => write(format!("org:{value}")),
         "repository" => write(format!("repo:{value}")),
         "revision" | "tag" => write(format!("rev:{value}")),

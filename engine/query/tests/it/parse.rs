@@ -62,6 +62,9 @@ fn messages_name_what_is_wrong() {
         ("patterntype:magic a", "`regexp`, `phrase` or `ast`"),
         ("case:maybe a", "`yes`, `no` or `auto`"),
         ("extension:rs", "write `path:*.rs`"),
+        ("owner:acme", "write `org:acme`"),
+        ("owner:@acme/web", "write `file:has.owner(@acme/web)`"),
+        ("a -owner:ann@example.org", "write `file:has.owner(ann@example.org)`"),
     ] {
         let error = error(query);
         assert!(error.message.contains(expected), "{query}: {}", error.message);
