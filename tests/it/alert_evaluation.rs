@@ -175,6 +175,22 @@ fn an_event_says_which_files_could_not_be_judged() {
 }
 
 #[test]
+fn the_commits_of_a_team_are_reported() {
+    let server = Server::start();
+    let client = Client(server.address, None);
+    let git = Git::with_files("app", &[("CODEOWNERS", b"/web/ @web\n")]);
+    server.add(&git.url());
+    client.create("team", "type:commit file:has.owner(@web)");
+    git.write("web/page.txt", b"page\n");
+    git.commit("a page");
+    git.write("notes.txt", b"notes\n");
+    client.push(&git, "notes");
+    let events = client.events("team", 1);
+    assert_eq!(events[0]["total"], 1);
+    assert_eq!(events[0]["matches"][0]["title"], "a page");
+}
+
+#[test]
 fn commits_diffs_and_branches_are_reported_once() {
     let server = Server::start();
     let client = Client(server.address, None);

@@ -3,6 +3,7 @@
 mod history;
 mod owners;
 mod property;
+mod teams;
 mod trends;
 
 use serde_json::{Value, json};

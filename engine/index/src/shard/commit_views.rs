@@ -100,10 +100,9 @@ impl CommitViews {
         };
         let outdated = code.manifest.repositories.keys().filter(|id| is_outdated(commits, id));
         let outdated = outdated.map(|id| (*id, Gap::Outdated));
-        let mailmaps = code.mailmaps.clone();
         Snapshot {
-            code: mailmaps.get().is_none().then(|| Arc::clone(code)),
-            mailmaps,
+            code: Some(Arc::clone(code)),
+            mailmaps: Default::default(),
             past: Default::default(),
             memo: Default::default(),
             manifest: Manifest { stamp: self.stamp(code, commits), ..code.manifest.clone() },

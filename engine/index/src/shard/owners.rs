@@ -47,6 +47,9 @@ impl Snapshot {
     }
 
     pub(crate) fn owners(&self, id: RepositoryId) -> Result<Owners, IndexError> {
+        if let Some(code) = &self.code {
+            return code.owners(id);
+        }
         let state = self.manifest.repositories.get(&id);
         if let Some(file) = state.and_then(|state| state.owners_file.as_ref()) {
             return Ok(file.owners().map_or(Owners::Unknown, Owners::Read));

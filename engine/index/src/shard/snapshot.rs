@@ -51,7 +51,7 @@ pub struct Snapshot {
     /// Revisions that were added for a search, and are not indexed.
     pub(super) past: BTreeMap<RepositoryId, Vec<RevisionName>>,
     pub(super) mailmaps: OnceLock<Mailmaps>,
-    /// For a search of the history, the snapshot of the code, if its mailmaps could not be read yet.
+    /// For a search of the history, the snapshot of the code, whose `.mailmap` and `CODEOWNERS` apply.
     pub(super) code: Option<Arc<Snapshot>>,
     pub(super) memo: SearchMemo,
 }

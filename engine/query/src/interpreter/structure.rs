@@ -144,6 +144,11 @@ impl Query {
             .any(|part| lower.contains(part))
             && terms(self.parsed_tokens()).any(is_of_structure)
     }
+
+    /// Returns whether the query has `file:has.owner(…)`.
+    pub fn names_owner(&self) -> bool {
+        terms(self.parsed_tokens()).any(|term| owner_in(term).is_some())
+    }
 }
 
 /// Splits a query with `patterntype:ast` into the qualifiers at its start and end, and the pattern between them.
@@ -203,7 +208,7 @@ impl Interpreter<'_> {
         Err(self.fault(ErrorCode::Misplaced, first, reason))
     }
 
-    /// Refuses the terms about structure in a query whose results are not files of code.
+    /// Refuses the terms about structure that do not apply to the query's kind of results.
     pub(crate) fn check_structure(&self) -> Result<(), QueryError> {
         let options = &self.query_options;
         let Mode { about, history, pattern_type, .. } = self.mode;
@@ -211,7 +216,7 @@ impl Interpreter<'_> {
             && !matches!(options.select, Some(Select::Symbol(_)));
         for term in terms(self.tokens).filter(|term| is_of_structure(term)) {
             let is_filter = owner_in(term).is_some();
-            let reason = if matches!(about, About::Tickets(_)) || history.is_some() {
+            let reason = if matches!(about, About::Tickets(_)) || history.is_some() && !is_filter {
                 "applies only to files of code; leave it out, or leave out `type:`"
             } else if pattern_type == PatternType::Question && !is_filter {
                 "does not apply to a question; search with `patterntype:exact`"
@@ -271,6 +276,8 @@ mod tests {
             ("in:code a type:diff", "not-supported-here"),
             ("in:code a type:symbol", "not-supported-here"),
             ("-file:has.owner(@a/b)", r#"(not (owner "@a/b" case))"#),
+            ("file:has.owner(@a/b) type:commit", r#"(owner "@a/b" case)"#),
+            ("select:value.owner type:diff", "not-supported-here"),
             (
                 "patterntype:ast $A  OR \"b\" -f:c",
                 r#"(and (ast "$A  OR \"b\"" case) (not (path /c/)))"#,

@@ -234,8 +234,9 @@ impl Changes {
             return Ok(None);
         }
         let (mut files, mut manifests, mut commits) = (None, None, None);
+        let asks_for_owners = watches.iter().any(|watch| watch.query.asks_for_owners());
         let index = |mut pushed: PushedFiles| {
-            if watches.iter().any(|watch| watch.query.asks_for_owners()) {
+            if asks_for_owners {
                 reader.add_code_owners(&mut pushed)?;
             }
             let index = reader.index_files(&pushed.new)?;
@@ -258,7 +259,11 @@ impl Changes {
             files = Some(index(pushed)?);
         }
         if watches.iter().any(|watch| watch.query.history().is_some()) {
-            let (index, cut) = reader.index_commits()?;
+            let mut needed = PushedFiles::default();
+            if asks_for_owners {
+                reader.add_code_owners(&mut needed)?;
+            }
+            let (index, cut) = reader.index_commits(needed.new)?;
             commits = Some(Added::new(index, cut, Vec::new()));
         }
         Ok(Some(Self { record, push, reader, files, manifests, commits, started: Instant::now() }))
@@ -298,9 +303,9 @@ impl Changes {
     }
 
     fn lacks_owners(&self) -> Result<bool, SearchFailure> {
-        let Some(files) = &self.files else { return Ok(false) };
+        let Some(added) = self.files.as_ref().or(self.commits.as_ref()) else { return Ok(false) };
         let request = SearchRequest::new(Qualifier::owned_by(""), Visible::All);
-        let answer = files.index.find(&SearchRequest { page_size: 1, ..request })?;
+        let answer = added.index.find(&SearchRequest { page_size: 1, ..request })?;
         Ok(answer.skipped.iter().any(|gap| gap.reason == GapReason::OwnersUnknown))
     }
 

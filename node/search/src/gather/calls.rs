@@ -16,7 +16,7 @@ use super::load::PendingCall;
 use super::part::{self, KEEPALIVE_INTERVAL, PartStream};
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
-use super::{Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, remote};
+use super::{Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, previous_release, remote};
 
 /// Maximum number of nodes that are asked for the same shards, one after another.
 const MAX_TRIES: usize = 4;
@@ -147,7 +147,12 @@ impl Gathering<'_> {
             let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
             return PartStream::failed(NodeFailure::Refused(busy));
         }
-        if self.cluster.release_of(&assignment.node) == Release::Unsupported {
+        let is_outdated = match self.cluster.release_of(&assignment.node) {
+            Release::Unsupported => true,
+            Release::Previous => previous_release::refuses(&self.request.query()),
+            Release::Current => false,
+        };
+        if is_outdated {
             return PartStream::failed(NodeFailure::Outdated);
         }
         self.cluster.hedging().record_call();

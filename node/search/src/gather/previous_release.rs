@@ -1,8 +1,10 @@
-//! The gRPC headers in which nodes of 0.6.0 send and read [`SearchOptions`]. The next release empties this module.
+//! The queries that nodes of 0.6.0 refuse, and the gRPC headers in which they send and read [`SearchOptions`]. The next
+//! release empties this module.
 //!
-//! Every call has them, because the release of a node is not known until its gossip arrives.
+//! Every call has the headers, because the release of a node is not known until its gossip arrives.
 
 use aeterna_proto::SearchOptions;
+use aeterna_query::Query;
 use tonic::Status;
 use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue, MetadataMap};
 
@@ -18,6 +20,11 @@ const SIMILAR_NAMES: &str = "aeterna-similar-names";
 const DETECT_SUBMODULES: &str = "aeterna-detect-submodules";
 const MAY_DECLINE: &str = "aeterna-may-decline";
 const INCIDENTAL: &str = "aeterna-incidental";
+
+/// Returns whether such a node would call a valid query wrong, which would fail the whole search.
+pub(super) fn refuses(query: &Query) -> bool {
+    query.history_kind().is_some() && query.names_owner() && query.tree().is_ok()
+}
 
 pub(super) fn write_headers(options: &SearchOptions) -> MetadataMap {
     let mut headers = MetadataMap::new();

@@ -347,8 +347,12 @@ impl PushReader {
         }))
     }
 
-    /// Indexes the commits that the push added. Also returns a message for users if some were left out.
-    pub fn index_commits(&self) -> Result<(Scratch, Option<String>), ManagerError> {
+    /// Indexes the commits that the push added, beside the files that their searches need, such as `CODEOWNERS`. Also
+    /// returns a message for users if some commits were left out.
+    pub fn index_commits(
+        &self,
+        mut files: Vec<FileEntry>,
+    ) -> Result<(Scratch, Option<String>), ManagerError> {
         let (mut commits, mut has_all) = (Vec::new(), false);
         if let Ok((base, commit)) = self.range {
             self.with_trees(|trees| {
@@ -393,8 +397,8 @@ impl PushReader {
             limit: MAX_COMMITS as u64,
             cut: None,
         };
-        let scratch =
-            self.index_files(self.file_of_main(Mailmap::PATH, Mailmap::MAX_BYTES)?.as_slice())?;
+        files.extend(self.file_of_main(Mailmap::PATH, Mailmap::MAX_BYTES)?);
+        let scratch = self.index_files(&files)?;
         scratch.shard().apply_commits(&update)?;
         Ok((scratch, cut))
     }

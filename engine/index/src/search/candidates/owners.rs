@@ -1,5 +1,9 @@
 //! Answers `file:has.owner(…)`.
 
+use std::collections::{BTreeMap, HashMap};
+
+use aeterna_query::HistoryKind;
+
 use super::finder::Finder;
 use crate::IndexError;
 use crate::bits::Bits;
@@ -11,14 +15,31 @@ use crate::shard::owners::Owners;
 const PATH_STEPS: usize = 500;
 
 impl Finder<'_, '_> {
-    /// Returns the documents of `within` that have an owner. The set is exact unless a limit is reached.
+    /// Returns the documents of `within` that have an owner. A commit has the owners of all files that it changed. The
+    /// set is exact unless a limit is reached.
     pub(crate) fn owned_by(
         &self,
         wanted: &str,
         within: &Bits,
         pace: &Pace,
     ) -> Result<Bits, IndexError> {
+        if self.query.history != Some(HistoryKind::Commit) {
+            return self.files_owned_by(wanted, within, pace);
+        }
+        let changes = self.view.commits().widened(within);
+        let owned = self.files_owned_by(wanted, &changes, pace)?;
+        Ok(self.query.of_files(self.view, owned))
+    }
+
+    /// A change that renames a file has the owners of both paths.
+    fn files_owned_by(&self, wanted: &str, within: &Bits, pace: &Pace) -> Result<Bits, IndexError> {
         let mut found = Bits::none(self.documents());
+        let mut former_paths: BTreeMap<u32, &[u8]> = BTreeMap::new();
+        if self.query.history.is_some() {
+            for (document, path) in self.view.former_paths()? {
+                former_paths.insert(*document, &path[..]);
+            }
+        }
         for id in &self.loaded.segment.meta.repositories {
             let documents = self.view.documents_in(*id);
             if !within.any_in(documents.start, documents.end) {
@@ -28,12 +49,18 @@ impl Finder<'_, '_> {
             if !owners.mentions(wanted) {
                 continue;
             }
+            // A path recurs in each branch and each commit that changes its file.
+            let mut judged: HashMap<&[u8], bool> = HashMap::new();
             for document in documents.filter(|document| within.contains(*document)) {
                 if pace.take(PATH_STEPS).is_err() {
                     return Ok(found);
                 }
-                if owners.of(self.view.path(document)).iter().any(|one| is_owner(one, wanted)) {
-                    found.insert(document);
+                let former_path = former_paths.get(&document).copied();
+                for path in self.query.path_of(self.view, document).into_iter().chain(former_path) {
+                    let judge = || owners.of(path).iter().any(|one| is_owner(one, wanted));
+                    if *judged.entry(path).or_insert_with(judge) {
+                        found.insert(document);
+                    }
                 }
             }
         }

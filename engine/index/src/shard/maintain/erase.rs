@@ -81,6 +81,9 @@ impl Shard {
     /// Frees the files that no manifest names: those that expired snapshots keep open, and old ones in the quarantine.
     pub fn free_former_files(&self) -> Result<(), IndexError> {
         let _writing = self.writing()?;
+        if let Some(commits) = &self.commits {
+            commits.views.expire();
+        }
         let expired = (now_ms() / 1000) as i64 - QUARANTINE_SECONDS;
         for shard in [self, self.commit_shard()] {
             shard.past.lock().retain(|(since, _)| since.elapsed() < PAST_AGE);
