@@ -25,6 +25,7 @@ pub struct CountParameters {
     pub q: String,
     /// `repo`, `folder`, `lang`, `owner`, the number of a group of a regular expression (0 is the whole match), or
     /// `$NAME` for a named group or a variable of a structural pattern. With `type:dependency`, also `package` or `version`.
+    /// With `type:commit` or `type:diff`, `author` counts commits.
     pub by: String,
     /// Number of values to list, the most frequent first; default 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,6 +44,9 @@ pub struct Counts {
     pub other_values: u64,
     /// Number of all matches.
     pub total: u64,
+    /// Whether `total` and each `count` are numbers of commits instead of matches, as they are by `author`.
+    #[serde(default)]
+    pub of_commits: bool,
     /// `gte` if repositories or matches were left out, so that the numbers are lower bounds.
     pub relation: Relation,
     /// Whether the numbers in `values` are exact. By `repo` or `folder`, they are even if other repositories are missing.
@@ -67,6 +71,7 @@ impl Counts {
             values,
             other_values,
             total,
+            of_commits: false,
             relation,
             exact_values: relation == Relation::Eq,
             complete: Completeness::of(&skipped).is_complete(),
@@ -194,7 +199,7 @@ pub struct CountedValue {
     pub value: String,
     /// Number of matches. A file that only its path or the qualifiers select counts once.
     pub count: u64,
-    /// Number of files with these matches.
+    /// Number of files with these matches; for `type:commit`, the number of commits.
     pub files: u64,
     /// The query that finds these matches; null if there is none.
     pub query: Option<String>,

@@ -80,7 +80,9 @@ pub(crate) async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let line = ProgressLine::default();
     let answer = line.show_during(add_up_parts(&client, query.text(), &parameters, &line)).await?;
     let rows = answer.rows();
-    print_answer(args.json, &answer, |_| print("DATE", &rows, &answer.skipped, &answer.alerts))?;
+    print_answer(args.json, &answer, |_| {
+        print(Table::Dates, &rows, &answer.skipped, &answer.alerts)
+    })?;
     Ok(exit(&rows, &answer.skipped))
 }
 
@@ -168,7 +170,8 @@ pub(crate) async fn by_value(
     if args.json {
         print_json(&answer)?;
     } else {
-        print("VALUE", &rows, &answer.skipped, &answer.alerts)?;
+        let table = if answer.of_commits { Table::Authors } else { Table::Values };
+        print(table, &rows, &answer.skipped, &answer.alerts)?;
         if answer.other_values > 0 {
             eprintln!("{} more values; `--limit` lists more", answer.other_values);
         }
@@ -211,9 +214,16 @@ fn matches(row: &Row) -> u64 {
     row.matches.number().unwrap_or(0)
 }
 
+#[derive(Clone, Copy)]
+enum Table {
+    Dates,
+    Values,
+    Authors,
+}
+
 /// Prints a table with bars on a terminal, and otherwise the count, a tab and the value.
 fn print(
-    heading: &str,
+    table: Table,
     values: &[Row],
     skipped: &[Skipped],
     alerts: &[SearchNotice],
@@ -226,8 +236,16 @@ fn print(
             let label = printable(one.label().as_bytes());
             [label, format!("{:>7}", one.matches), format!("{:>5}", one.files), bar]
         };
-        let table = columns([heading, "MATCHES", "FILES", ""], values.iter().map(row).collect());
-        out.write_all(table.as_bytes())?;
+        let rows = values.iter().map(row);
+        let text = match table {
+            Table::Dates => columns(["DATE", "MATCHES", "FILES", ""], rows.collect()),
+            Table::Values => columns(["VALUE", "MATCHES", "FILES", ""], rows.collect()),
+            Table::Authors => {
+                let rows = rows.map(|[author, commits, _, bar]| [author, commits, bar]);
+                columns(["AUTHOR", "COMMITS", ""], rows.collect())
+            }
+        };
+        out.write_all(text.as_bytes())?;
     } else {
         // One repository that cannot be indexed must not change what every script reads, as it does not fail them.
         let is_failure = Completeness::of(skipped) == Completeness::Truncated;

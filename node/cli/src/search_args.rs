@@ -46,7 +46,7 @@ pub struct SearchArgs {
     pub count: bool,
     /// Print the number of matches for each repo, folder, lang or owner, for each value of a group (1, 2, …; 0 is the
     /// whole match), or of a structural pattern's variable (X for $X). With `type:dependency`, also for each version
-    /// or package.
+    /// or package. With `type:commit` or `type:diff`, `author` prints the number of commits of each author.
     #[arg(long, value_name = "WHAT", conflicts_with_all = [
         "files_with_matches", "count", "vimgrep", "facets", "explain", "context", "cursor", "question", "only_matching",
         "null", "after_context", "before_context",

@@ -33,7 +33,8 @@ pub(crate) async fn count(
         ("matches on each date".to_owned(), dates, 0, trend.skipped, trend.alerts)
     } else if since.is_empty() {
         let counts: Counts = ask(api, Call::Counts("counts", query, vec![("by", by)])).await?;
-        let title = format!("{} matches", counts.sum());
+        let unit = if counts.of_commits { "commits" } else { "matches" };
+        let title = format!("{} {unit}", counts.sum());
         (title, counts.rows(), counts.other_values, counts.skipped, counts.alerts)
     } else {
         return Err(Failure("`since` needs `by` week or month".to_owned()));

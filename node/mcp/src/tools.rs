@@ -182,7 +182,10 @@ pub(crate) const TOOLS: [ToolSpec; 8] = [
         description: "Count all matches",
         arguments: &[
             required("query", "As for search"),
-            required("by", "repo, folder, lang, owner, version, group number, $A, week or month"),
+            required(
+                "by",
+                "repo, folder, lang, owner, author, version, group number, $A, week or month",
+            ),
             text("since", "E.g. 2025-01"),
         ],
     },

@@ -1,4 +1,4 @@
-//! Counts matches by an attribute of their files, or by the text that they capture.
+//! Counts matches by an attribute of their files or commits, or by the text that they capture.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -11,6 +11,7 @@ use aeterna_query::{About, Qualifier, all_of, negated};
 use aeterna_syntax::languages::{Language, further_languages};
 
 use super::SEVERAL_BRANCHES;
+use super::authors::{Authors, authored_by};
 use super::tally::{
     Counter, MAX_VALUES, NO_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice,
 };
@@ -23,6 +24,7 @@ enum By {
     Folder,
     Language,
     Owner,
+    Author,
     /// `package` or `version`.
     Dependency(String),
     /// A group's number, or `$NAME`.
@@ -38,6 +40,7 @@ impl By {
             "folder" => Self::Folder,
             "lang" | "language" => Self::Language,
             "owner" => Self::Owner,
+            "author" => Self::Author,
             "package" | "version" => Self::Dependency(text.to_owned()),
             _ if text.parse::<u16>().is_ok() => Self::Capture(text.to_owned()),
             // Shells expand `$X`, so a variable may lack its sign.
@@ -47,7 +50,7 @@ impl By {
             _ => {
                 let detail = format!(
                     "matches cannot be counted by `{text}`; choose `repo`, `folder`, `lang`, `owner`, \
-                     `package`, `version`, the number of a group, or `$NAME`"
+                     `author`, `package`, `version`, the number of a group, or `$NAME`"
                 );
                 return Err(Problem::parameter("by", detail));
             }
@@ -57,7 +60,7 @@ impl By {
     /// Returns the terms that make the results list their values.
     fn selection(&self) -> String {
         match self {
-            Self::Repository | Self::Folder | Self::Language => String::new(),
+            Self::Repository | Self::Folder | Self::Language | Self::Author => String::new(),
             Self::Owner => Qualifier::listing_values("owner"),
             Self::Dependency(name) | Self::Capture(name) => Qualifier::listing_values(name),
         }
@@ -79,6 +82,7 @@ impl By {
             Self::Owner if value.is_empty() => negated(&Qualifier::owned_by("")),
             Self::Owner if value.contains(['(', ')', '"', '\\', '[']) => return None,
             Self::Owner => Qualifier::owned_by(value),
+            Self::Author => authored_by(value),
             Self::Dependency(name) | Self::Capture(name) => Qualifier::having_value(name, value),
         })
     }
@@ -96,14 +100,17 @@ struct Reader {
     has_several_branches: bool,
     /// The languages that files were detected as. Only these get a row.
     languages: BTreeSet<String>,
+    authors: Authors,
 }
 
 impl Reader {
     fn values(&mut self, by: &By, result: SearchResult) -> Option<Vec<FacetValue>> {
         let (count, branch) = (matches_of(&result), result.branches.first());
         if self.branches.len() < MAX_VALUES {
-            let first =
-                self.branches.entry(result.repository_id).or_insert_with(|| branch.cloned());
+            let first = self
+                .branches
+                .entry(result.repository_id.clone())
+                .or_insert_with(|| branch.cloned());
             self.has_several_branches |= first.as_ref() != branch;
         }
         let whole = |value: String| FacetValue { value, count };
@@ -123,6 +130,7 @@ impl Reader {
                 let owners = result.values?.into_iter().map(|one| self.owner(one.value));
                 BTreeSet::from_iter(owners).into_iter().map(whole).collect()
             }
+            By::Author => vec![self.authors.value(result)?],
             By::Dependency(_) => result.values?,
             By::Capture(_) => {
                 let mut values = result.values?;
@@ -165,6 +173,16 @@ pub(super) fn count(
     if matches!(by, By::Dependency(_)) && is_of_text {
         return Err(unsupported(format!("counting by {} needs `type:dependency`", parameters.by)));
     }
+    let query = counter.query();
+    let is_of_history = query.history_kind().is_some();
+    let of_commits = matches!(by, By::Author);
+    let finds_commits =
+        is_of_history && !query.searches_pull_requests() && counter.kind_without_values().is_none();
+    if of_commits && !finds_commits {
+        return Err(unsupported(
+            "counting by author needs `type:commit` or `type:diff`, without `pr:` and `select:`",
+        ));
+    }
     match (&by, counter.kind_without_values()) {
         (By::Repository, _) | (_, None) | (By::Folder | By::Language, Some(ResultType::Symbol)) => {
         }
@@ -189,19 +207,23 @@ pub(super) fn count(
     if total.matches == 0 {
         add_alerts(&mut alerts, counter.advice(""));
     }
-    let query = counter.query();
-    let is_of_code = query.about() == About::Code && query.history_kind().is_none();
-    if reader.has_several_branches && is_of_code && !query.names_revision() {
-        let message = "the counts cover several branches; `rev:HEAD` counts only the default branch, as a trend does";
+    let is_of_code = query.about() == About::Code && !is_of_history;
+    if reader.has_several_branches && (is_of_code || of_commits) && !query.names_revision() {
+        let model = if of_commits { "`git shortlog`" } else { "a trend" };
+        let message = format!(
+            "the counts cover several branches; `rev:HEAD` counts only the default branch, as {model} does"
+        );
         let rewrite = Some(counter.text_with(&Qualifier::Revision.with("HEAD")));
-        alerts.push(SearchNotice { rewrite, ..notice(SEVERAL_BRANCHES, message.to_owned()) });
+        alerts.push(SearchNotice { rewrite, ..notice(SEVERAL_BRANCHES, message) });
     }
     let is_by_place = matches!(by, By::Repository | By::Folder);
     let lacks_only_absent =
         gaps.iter().all(|gap| gap.is_absence() || !lowers_counts(&gap.clone().into()));
     let mut skipped = Vec::new();
     add_gaps(&mut skipped, gaps);
-    let mut counts = Counts::new(values, other_values, total.matches, skipped, alerts);
+    let total = if of_commits { reader.authors.commits } else { total.matches };
+    let mut counts = Counts::new(values, other_values, total, skipped, alerts);
+    counts.of_commits = of_commits;
     counts.exact_values |= is_by_place && lacks_only_absent;
     Ok(counts)
 }

@@ -3,6 +3,7 @@
 //! Both are ordinary searches without content. Each result lists the values of its file (`select:value.…`), and the
 //! node that was asked adds them up, so permissions, limits and gaps are those of any search.
 
+mod authors;
 mod by_value;
 mod progress;
 mod tally;
@@ -36,7 +37,7 @@ use crate::state::ServerState;
 /// Code of the alert that says why a count and a trend of one query may differ.
 const SEVERAL_BRANCHES: &str = "several-branches";
 
-/// Counts the matches of a query by repository, folder, language, owner, group or variable.
+/// Counts the matches of a query by repository, folder, language, owner, group or variable, or its commits by author.
 ///
 /// With the header `Prefer: progress`, a long count answers with server-sent events: `{"progress":…}`, and last
 /// `{"counts":…}` or `{"problem":…}`.

@@ -11,6 +11,7 @@ use aeterna_node_api::problem::Refusal;
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::{HistoryKind, Query};
 use askama::Template;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
@@ -31,6 +32,8 @@ const TIME: &str = "time";
 const ATTRIBUTES: [(&str, &str); 4] =
     [("repo", "Repository"), ("folder", "Folder"), ("lang", "Language"), ("owner", "Owner")];
 const OF_DEPENDENCIES: [(&str, &str); 2] = [("version", "Version"), ("package", "Package")];
+const OF_COMMITS: [(&str, &str); 2] = [("author", "Author"), ("repo", "Repository")];
+const OF_CHANGED_FILES: [(&str, &str); 2] = [("folder", "Folder"), ("lang", "Language")];
 /// Number of groups or variables that get a tab.
 const MAX_CAPTURES: usize = 6;
 /// Maximum number of requests for one trend, each of about two seconds.
@@ -103,6 +106,7 @@ impl ChartParameters {
             rows: counts.rows(),
             other_values: counts.other_values,
             sum: Some(counts.sum()),
+            of_commits: counts.of_commits,
             skipped: counts.skipped,
             alerts: counts.alerts,
             failure: None,
@@ -179,6 +183,8 @@ struct Table {
     other_values: u64,
     /// `None` for a trend.
     sum: Option<Figure>,
+    /// Whether the rows count the commits of authors instead of matches.
+    of_commits: bool,
     skipped: Vec<Skipped>,
     alerts: Vec<SearchNotice>,
     /// The error after which a trend lacks its remaining repositories.
@@ -293,8 +299,8 @@ fn axis(most: u64) -> Vec<u64> {
 }
 
 /// Returns the groups or variables of a query, each as `by` takes it and with its name.
-fn captures(query: &str) -> Vec<(String, String)> {
-    let names = search::captures(&new_query(query)).into_iter().take(MAX_CAPTURES);
+fn captures(query: &Query) -> Vec<(String, String)> {
+    let names = search::captures(query).into_iter().take(MAX_CAPTURES);
     let named = |by: String| match by.starts_with('$') {
         true => (by.clone(), by),
         false => (by.clone(), format!("Group {by}")),
@@ -302,13 +308,17 @@ fn captures(query: &str) -> Vec<(String, String)> {
     names.map(named).collect()
 }
 
-pub(crate) async fn page(
-    visitor: Visitor,
-    Parameters(mut given): Parameters<ChartParameters>,
-) -> Result<Response, Problem> {
+/// Returns the values of `by` that get a tab, each with its name. The first is the default.
+fn ways_to_count(query: &Query) -> Vec<(String, String)> {
     let owned = |(by, name): (&str, &str)| (by.to_owned(), name.to_owned());
-    let mut ways = captures(&given.q);
-    let query = new_query(given.q.as_str());
+    if query.history_kind().is_some() && !query.searches_pull_requests() {
+        let mut ways = Vec::from(OF_COMMITS.map(owned));
+        if query.history_kind() == Some(HistoryKind::Diff) {
+            ways.extend(OF_CHANGED_FILES.map(owned));
+        }
+        return ways;
+    }
+    let mut ways = captures(query);
     if query.searches_dependencies() {
         ways = OF_DEPENDENCIES.map(owned).into();
     }
@@ -316,6 +326,14 @@ pub(crate) async fn page(
     if !query.searches_pull_requests() && query.submodules() != Some(true) {
         ways.push((TIME.to_owned(), "Over time".to_owned()));
     }
+    ways
+}
+
+pub(crate) async fn page(
+    visitor: Visitor,
+    Parameters(mut given): Parameters<ChartParameters>,
+) -> Result<Response, Problem> {
+    let ways = ways_to_count(&new_query(given.q.as_str()));
     if given.by.is_empty() {
         given.by.clone_from(&ways[0].0);
     }
@@ -379,10 +397,18 @@ pub(crate) async fn csv(
     if let Some(problem) = table.failure {
         return Err(problem);
     }
-    let mut csv = Csv::new(&[if given.is_trend() { "date" } else { "value" }, "matches", "files"]);
+    let mut csv = if table.of_commits {
+        Csv::new(&["author", "commits"])
+    } else {
+        Csv::new(&[if given.is_trend() { "date" } else { "value" }, "matches", "files"])
+    };
     let cell = |figure: Figure| figure.number().map(|_| figure.to_string()).unwrap_or_default();
     for row in &table.rows {
-        csv.row(&[&row.value, &cell(row.matches), &cell(row.files)]);
+        if table.of_commits {
+            csv.row(&[&row.value, &cell(row.matches)]);
+        } else {
+            csv.row(&[&row.value, &cell(row.matches), &cell(row.files)]);
+        }
     }
     let mut reasons = Vec::from_iter(table.skipped.iter().map(Skipped::sentence));
     if table.other_values > 0 {
