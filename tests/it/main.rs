@@ -100,6 +100,7 @@ mod set_aside;
 mod storage;
 mod structure;
 mod submodules;
+mod tags;
 mod tokens;
 mod topics;
 mod traces;

@@ -206,6 +206,9 @@ fn compare(server: &Server, git: &Git, name: &str) {
         ("rev:v3", &["v3"]),
         ("rev:main -rev:v2", &["v2..main"]),
         ("rev:v6 -rev:v1:v4~1", &["v6", "^v1", "^v4~1"]),
+        ("rev:v2..v6", &["v2..v6"]),
+        ("rev:v6..v2", &["v6..v2"]),
+        ("rev:refs/tags/v4~1..", &["v4~1.."]),
         ("rev:main^2 -rev:main^", &["main^..main^2"]),
     ] {
         assert_eq!(
