@@ -12,10 +12,12 @@ use super::editing::sets::is_global_set;
 use super::error::QueryError;
 use super::interpreter::about::About;
 use super::interpreter::history::HistoryKind;
+use super::interpreter::past::may_be_tag;
 use super::interpreter::predicates::Predicate;
 use super::interpreter::structure::terms;
 use super::options::{LanguageNames, ParseOptions};
 use super::parse::{Source, Tree};
+use super::patterns::names::NameMatch;
 use super::syntax::lex::{self, Name};
 use super::syntax::qualifiers::Qualifier;
 use super::syntax::question::plain_words;
@@ -192,7 +194,7 @@ impl Query {
         self.0.source.names_repositories(&self.parse_options())
     }
 
-    /// Returns whether the query has a `rev:` with a commit id, an ancestor or a date.
+    /// Returns whether the query has a `rev:` with a commit id, an ancestor, a date or a range.
     pub fn names_past_revision(&self) -> bool {
         self.has_filter(&|filter| matches!(filter, Filter::PastRevision(_)))
     }
@@ -201,6 +203,27 @@ impl Query {
     pub fn names_revision(&self) -> bool {
         // The tree of a search for tickets has their internal branch.
         self.about().branch().is_none() && self.has_filter(&|filter| filter.revision().is_some())
+    }
+
+    /// Returns whether the query looks through the tags that are not indexed: for a glob, or for a name in all
+    /// repositories.
+    pub fn looks_through_tags(&self) -> bool {
+        self.names_revision()
+            && self.has_filter(&|filter| match filter {
+                Filter::Revision(NameMatch::Glob(glob)) => may_be_tag(glob),
+                Filter::Revision(NameMatch::Exact(name)) => {
+                    may_be_tag(name) && !self.names_repositories()
+                }
+                _ => false,
+            })
+    }
+
+    /// Returns whether the query names every revision that `typed` names. Otherwise its results must not stand in for
+    /// those of `typed`: a similar name is another release.
+    pub fn keeps_revisions_of(&self, typed: &Self) -> bool {
+        let is_lost =
+            |filter: &Filter| filter.revision().is_some() && !self.has_filter(&|own| own == filter);
+        !typed.names_revision() || !typed.has_filter(&is_lost)
     }
 
     fn has_filter(&self, test: &dyn Fn(&Filter) -> bool) -> bool {

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aeterna_query::past::range_ends;
 use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
@@ -447,11 +448,20 @@ pub(super) fn reached_documents<'a>(
     let places = places.map_err(|error| allowance.failure(&error))?;
     let mut sets: BTreeMap<_, RoaringBitmap> = BTreeMap::new();
     let Some(oldest) = places.keys().map(CommitKey::seconds).min() else { return Ok(sets) };
-    for (name, commit) in &wanted.commits {
+    let ancestors = |commit: &str| {
         let keys = wanted.source.ancestors(commit, oldest, &|| allowance.is_late());
-        let keys = keys.map_err(|why| allowance.refusal(|| why))?;
-        for Place { segment, documents, .. } in keys.iter().filter_map(|key| places.get(key)) {
+        keys.map_err(|why| allowance.refusal(|| why))
+    };
+    for (name, commit) in &wanted.commits {
+        let (reached, left_out) = match range_ends(commit) {
+            Some([start, end]) => (ancestors(end)?, ancestors(start)?),
+            None => (ancestors(commit)?, Vec::new()),
+        };
+        for Place { segment, documents, .. } in reached.iter().filter_map(|key| places.get(key)) {
             sets.entry((*segment, name.as_str())).or_default().insert_range(documents.clone());
+        }
+        for Place { segment, documents, .. } in left_out.iter().filter_map(|key| places.get(key)) {
+            sets.entry((*segment, name.as_str())).or_default().remove_range(documents.clone());
         }
     }
     Ok(sets)

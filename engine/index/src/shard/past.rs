@@ -82,6 +82,14 @@ pub trait RevisionSource: Send + Sync {
     /// Returns whether searches may read commits that are not indexed.
     fn is_enabled(&self) -> bool;
 
+    /// Returns the names of all tags of a repository, if they can be read without opening it or waiting. `indexed` are
+    /// the commits of its indexed revisions.
+    fn tags_at_hand(
+        &self,
+        repository: RepositoryId,
+        indexed: &BTreeMap<RevisionName, String>,
+    ) -> Option<Vec<String>>;
+
     /// Opens a repository, given the commits of its indexed revisions.
     ///
     /// # Errors
@@ -104,6 +112,12 @@ pub trait CommitSource {
         wanted: &PastRevision,
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<String>, SourceError>;
+
+    /// Returns the names of all tags.
+    ///
+    /// # Errors
+    /// When some may be unknown.
+    fn tags(&self) -> Result<Vec<String>, String>;
 
     /// Lists every file of a commit.
     ///
@@ -145,7 +159,7 @@ pub trait CommitSource {
 pub(crate) struct Wanted {
     pub(crate) repository: Arc<RepositoryInfo>,
     pub(crate) source: Box<dyn CommitSource>,
-    /// Commits by their names in the query.
+    /// Commits by their names in the query. A range has two, as `START..END`.
     pub(crate) commits: BTreeMap<RevisionName, String>,
 }
 

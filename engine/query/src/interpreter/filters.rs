@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::about::About;
 use super::dates::{self, DateRange};
 use super::interpret::{Interpreter, Nesting, quoted};
-use super::past::{PastRevision, is_dated, is_past};
+use super::past::{PastRevision, is_dated, is_past, range_ends, short_name};
 use super::predicates::Predicate;
 use crate::advice::rewrite::without;
 use crate::error::{Alert, AlertCode, ErrorCode, QueryError};
@@ -191,10 +191,10 @@ impl Interpreter<'_> {
         }
         let mut nodes = Vec::new();
         for name in text.split(':').filter(|name| !name.is_empty()) {
-            let name = name
-                .strip_prefix("refs/heads/")
-                .or_else(|| name.strip_prefix("refs/tags/"))
-                .unwrap_or(name);
+            let name = short_name(name);
+            if range_ends(name).is_some() {
+                self.check_range(name, term)?;
+            }
             let filter = match form {
                 Form::Bare if is_glob(name) => Filter::Revision(NameMatch::Glob(name.to_owned())),
                 _ if is_past(name) => Filter::PastRevision(name.to_owned()),
@@ -203,6 +203,20 @@ impl Interpreter<'_> {
             nodes.push(self.written(filter, &term.position));
         }
         if nodes.is_empty() { Err(no_revision(term)) } else { Ok(single_or(nodes, Node::Or)) }
+    }
+
+    fn check_range(&self, range: &str, term: &Term) -> Result<(), QueryError> {
+        if is_glob(range) || range.contains("...") || range.matches("..").count() > 1 {
+            let message = "a range is two branches, tags or commits with two dots between them, \
+                as in `rev:v1..v2`";
+            return Err(term.error(ErrorCode::InvalidValue, message));
+        }
+        if self.mode.history.is_none() {
+            let message = "a range selects commits; add `type:commit` or `type:diff`, or name one \
+                revision to search its files";
+            return Err(term.error(ErrorCode::NotSupportedHere, message));
+        }
+        Ok(())
     }
 
     fn organisation(&self, term: &Term) -> Result<Filter, QueryError> {

@@ -1,4 +1,5 @@
-//! Reads values of `rev:` that name a commit in the history: an id, an ancestor such as `v1.2~3`, or a date.
+//! Reads values of `rev:` that name a commit in the history: an id, an ancestor such as `v1.2~3`, or a date; and ranges
+//! of commits.
 
 use std::ops::RangeInclusive;
 
@@ -8,6 +9,9 @@ use super::dates::parse_range;
 const ID_DIGITS: RangeInclusive<usize> = 7..=64;
 const AT_TIME: &str = "at.time(";
 const DAY_LENGTH: usize = "2026-01-31".len();
+/// Most repositories that lack one of these have another, so looking for it among their tags would slow down most
+/// searches with `rev:`.
+const USUAL_BRANCHES: [&str; 5] = ["HEAD", "main", "master", "trunk", "develop"];
 
 /// A commit in a repository's history, which need not be the tip of an indexed branch or tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +55,27 @@ impl PastRevision {
     }
 }
 
-/// Returns whether a value of `rev:` has the form of a commit id, an ancestor or a date.
+/// Returns whether a value of `rev:` has the form of a commit id, an ancestor, a date or a range.
 pub fn is_past(name: &str) -> bool {
-    is_commit_id(name) || name.contains(['~', '^']) || is_dated(name)
+    is_commit_id(name) || name.contains(['~', '^']) || is_dated(name) || range_ends(name).is_some()
+}
+
+/// Splits a range such as `v1..v2` into the revision whose history is left out, and the one whose history is listed. A
+/// missing one is `HEAD`, as in git. No name of a branch or tag contains `..`.
+pub fn range_ends(name: &str) -> Option<[&str; 2]> {
+    let (start, end) = name.split_once("..")?;
+    Some([start, end].map(|one| if one.is_empty() { "HEAD" } else { short_name(one) }))
+}
+
+pub(super) fn short_name(name: &str) -> &str {
+    name.strip_prefix("refs/heads/").or_else(|| name.strip_prefix("refs/tags/")).unwrap_or(name)
+}
+
+/// Returns whether a name or glob may mean a tag that is not indexed. `*` means all indexed revisions, and `*main*` is
+/// the translation of Zoekt's `branch:main`.
+pub fn may_be_tag(name: &str) -> bool {
+    let inner = name.strip_prefix('*').and_then(|rest| rest.strip_suffix('*'));
+    name != "*" && !USUAL_BRANCHES.contains(&inner.unwrap_or(name))
 }
 
 /// Returns whether a text has the form of a commit id, abbreviated or not.

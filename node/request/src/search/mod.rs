@@ -210,6 +210,10 @@ impl Request {
         if !self.mounts().is_empty() || names_commit(query) {
             return None;
         }
+        // A fetch may bring a tag without changing the index.
+        if query.looks_through_tags() {
+            return None;
+        }
         // Similar names are missing while a shard is restored.
         if *similar_names {
             return None;

@@ -148,6 +148,10 @@ pub(crate) fn find(
     let plan = Plan::for_request(cluster, &holders, request)?;
     let (page, parsed) = (request.results_per_page()?, request.query());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
+    let reads_mirrors = !request.mounts().is_empty()
+        || parsed.history_kind().is_some()
+        || parsed.names_past_revision()
+        || parsed.looks_through_tags();
     let mut gathering = Gathering {
         access,
         pages,
@@ -169,11 +173,7 @@ pub(crate) fn find(
         last: None,
         // A slow owner is not replaced in these searches: a replica may still have to download a mirror, and its
         // incomplete answer would win.
-        slow_after: cluster
-            .hedging()
-            .bound()
-            .filter(|_| request.mounts().is_empty())
-            .filter(|_| parsed.history_kind().is_none() && !parsed.names_past_revision()),
+        slow_after: if reads_mirrors { None } else { cluster.hedging().bound() },
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };

@@ -7,18 +7,19 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use aeterna_index::{
-    CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName,
+    CommitKey, CommitSource, ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionName,
     RevisionSource, SourceError,
 };
 use aeterna_query::PastRevision;
 use aeterna_query::past::is_past;
+use gix::bstr::ByteSlice;
 use gix::hash::ObjectId;
 
 use super::revisions::{Indexed, Revisions};
 use crate::ManagerError;
 use crate::git::{
-    GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, ancestor_keys, file_versions,
-    node,
+    GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, RefSnapshot, Trees, ancestor_keys,
+    file_versions, node,
 };
 use crate::manager::folders::working_folder::WorkingFolder;
 use crate::manager::model::types::object_ids;
@@ -39,6 +40,28 @@ pub(crate) struct Mirrors(pub(crate) Weak<Inner>);
 impl RevisionSource for Mirrors {
     fn is_enabled(&self) -> bool {
         self.0.upgrade().is_none_or(|inner| inner.max_commits.get() != Some(&0))
+    }
+
+    fn tags_at_hand(
+        &self,
+        repository: RepositoryId,
+        indexed: &BTreeMap<RevisionName, String>,
+    ) -> Option<Vec<String>> {
+        let inner = self.0.upgrade()?;
+        let mirror = Mirror::open(&inner.config.mirror_path(repository)).ok()??;
+        let (is_exchanging, _) = inner.mirrors.status(repository);
+        // The branches of a working folder are read like tags.
+        if is_exchanging || mirror.is_of_folders() {
+            return None;
+        }
+        let refs = mirror.refs().ok()?;
+        // Refs that lack an indexed commit may be older than the index.
+        let is_listed =
+            |tip: &ObjectId| refs.head.iter().chain(refs.refs.values()).any(|id| id == tip);
+        if !object_ids(indexed.values()).iter().all(is_listed) {
+            return None;
+        }
+        all_tags(&refs)
     }
 
     fn open(
@@ -75,6 +98,13 @@ impl RevisionSource for Mirrors {
             walks: RefCell::default(),
         }))
     }
+}
+
+/// Returns the names of the tags, unless the remote may have more than a mirror records.
+fn all_tags(refs: &RefSnapshot) -> Option<Vec<String>> {
+    let names = refs.refs.keys().filter_map(|name| name.strip_prefix(b"refs/tags/"));
+    let names: Vec<String> = names.map(|name| name.to_str_lossy().into_owned()).collect();
+    (names.len() < MAX_LISTED_TAGS).then_some(names)
 }
 
 struct Commits {
@@ -211,6 +241,15 @@ impl CommitSource for Commits {
         let folder = self.inner.folders.of_branch(self.repository.id, &branch);
         self.of_folders.borrow_mut().extend(found.zip(folder));
         Ok(found.map(|commit| commit.to_string()))
+    }
+
+    fn tags(&self) -> Result<Vec<String>, String> {
+        if !self.is_archived {
+            let tips = object_ids(self.revisions.iter().map(|revision| &revision.commit));
+            self.revisions().check_restored(&tips).map_err(explain)?;
+        }
+        all_tags(&self.mirror.refs().map_err(explain)?)
+            .ok_or_else(|| format!("the server knows only {MAX_LISTED_TAGS} of their tags"))
     }
 
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String> {

@@ -173,7 +173,7 @@ impl Revisions<'_> {
 
     /// Fails if the mirror lacks an indexed commit. A mirror restored from cold storage may lag behind the index until
     /// its next fetch.
-    fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
+    pub(super) fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
         if self.inner.cluster.is_some() && !indexed.iter().all(|commit| self.objects.has(commit)) {
             return Err(ManagerError::MirrorPending { name: self.repository.name.to_owned() });
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_query::About;
-use aeterna_query::past::{is_dated, is_past};
+use aeterna_query::past::{is_dated, is_past, range_ends};
 
 use super::cause::GapCause;
 use super::examples::first_files;
@@ -18,7 +18,7 @@ use crate::search::history;
 use crate::search::results::response::{Alert, SearchFailure};
 use crate::search::running::budget::Stop;
 use crate::search::running::shared::Running;
-use crate::search::snapshots::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
+use crate::search::snapshots::past::{NO_COMMIT_THAT_OLD, NO_RANGE, NOT_IN_HISTORY, NOT_INDEXED};
 use crate::search::verify::structure;
 
 /// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
@@ -53,11 +53,14 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         About::Code | About::Any => unknown_revisions(query, snapshots, &request.visible),
         About::Tickets(_) => Vec::new(),
     };
+    let (ranges, unknown): (Vec<_>, Vec<_>) =
+        unknown.into_iter().partition(|name| range_ends(name).is_some());
     let (commits, names): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|name| is_past(name));
     let (dates, commits): (Vec<_>, Vec<_>) = commits.into_iter().partition(|name| is_dated(name));
     for (reason, message, unknown) in [
         (GapReason::RevisionNotIndexed, NOT_INDEXED, names),
         (GapReason::RevisionNotIndexed, NOT_IN_HISTORY, commits),
+        (GapReason::RevisionNotIndexed, NO_RANGE, ranges),
         (GapReason::NoCommitThatOld, NO_COMMIT_THAT_OLD, dates),
     ] {
         if !unknown.is_empty() {

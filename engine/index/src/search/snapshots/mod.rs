@@ -4,3 +4,4 @@ pub(super) mod past;
 pub(super) mod pin;
 pub(super) mod rewind;
 pub(super) mod selection;
+mod tags;

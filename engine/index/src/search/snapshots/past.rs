@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_query::past::is_past;
+use aeterna_query::past::{is_past, may_be_tag, range_ends};
 use aeterna_query::{About, ParseOptions, PastRevision};
 
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
+use super::tags::{self, is_pattern};
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compile::file_filter::QueryFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
@@ -18,8 +19,8 @@ use crate::search::gaps::item::GapSubject;
 use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
 use crate::shard::past::{
-    Allowance, FileFilter, MAX_SEARCH_BYTES, MAX_SEARCH_REPOSITORIES, Needs, PastRevisions,
-    Refusal, SourceError, Wanted,
+    Allowance, CommitSource, FileFilter, MAX_SEARCH_BYTES, MAX_SEARCH_REPOSITORIES, Needs,
+    PastRevisions, Refusal, SourceError, Wanted,
 };
 
 /// Number of repositories whose mirrors are open at once.
@@ -35,6 +36,8 @@ pub(crate) const NOT_INDEXED: &str =
     "no repository that you may see has this revision in the index";
 pub(crate) const NOT_IN_HISTORY: &str =
     "this commit was not found in the history of an indexed branch or tag that you may see";
+pub(crate) const NO_RANGE: &str = "no repository that you may see has both ends of this range in the \
+    history of an indexed branch or tag";
 /// The message for a date before the first commit of every selected repository.
 pub(crate) const NO_COMMIT_THAT_OLD: &str =
     "no commit of this branch is that old in the selected repositories; choose a later date";
@@ -52,10 +55,12 @@ pub(crate) fn add_commits(
     pinned: &mut Pinned,
 ) -> Vec<Gap> {
     let names = names(query);
-    if names.is_empty() {
+    let patterns = tags::patterns(query);
+    if names.is_empty() && patterns.is_empty() {
         return Vec::new();
     }
     let mut lookup = Lookup::new(past, query, request);
+    lookup.report_unindexed_tags(&request.visible, &pinned.snapshots, &patterns);
     let indexed = pinned.snapshots.clone();
     let selected = lookup.repositories(request, &indexed, &names);
     let filter = QueryFilter::new(query, request);
@@ -185,6 +190,7 @@ impl<'a> Lookup<'a> {
             }
             return Vec::new();
         }
+        self.retain_possible(&mut selected, names);
         if selected.len() > MAX_SEARCH_REPOSITORIES {
             let message = format!(
                 "a revision that is not indexed is searched in at most {MAX_SEARCH_REPOSITORIES} \
@@ -220,25 +226,19 @@ impl<'a> Lookup<'a> {
 
     /// Looks for the names that a repository has not indexed in its history. Returns `None` if it certainly has none.
     fn resolve(&self, one: Selected, names: &BTreeSet<&str>) -> Result<Option<Wanted>, Refusal> {
-        let Selected { snapshot, state, .. } = one;
-        let id = state.info.id;
+        let state = one.state;
         // An index without a source has no history besides its revisions.
         let Some(revisions) = self.past.source.get() else { return Ok(None) };
-        let indexed = state.revisions.iter().filter(|(name, _)| !snapshot.is_past(id, name));
-        let indexed = indexed.map(|(name, revision)| (name.clone(), revision.commit.clone()));
         let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
         let look_up = || {
             if stop() {
                 return Err(SourceError::Unreadable(String::new()));
             }
-            let source = revisions.open(&state.info, indexed.collect())?;
+            let source = revisions.open(&state.info, one.indexed_commits())?;
             let mut commits = BTreeMap::new();
             for name in names.iter().filter(|name| lacks(&one, name)) {
-                for wanted in PastRevision::meanings(name, now) {
-                    if let Some(commit) = source.resolve(&wanted, &stop)? {
-                        commits.insert((*name).to_owned(), commit);
-                        break;
-                    }
+                if let Some(commit) = find_commits(&*source, name, now, &stop)? {
+                    commits.insert((*name).to_owned(), commit);
                 }
             }
             Ok(Wanted { repository: Arc::new(state.info.clone()), source, commits })
@@ -248,13 +248,28 @@ impl<'a> Lookup<'a> {
     }
 }
 
+/// Returns the commit that a value of `rev:` names, or both commits of a range.
+fn find_commits(
+    source: &dyn CommitSource,
+    name: &str,
+    now: i64,
+    stop: &dyn Fn() -> bool,
+) -> Result<Option<String>, SourceError> {
+    let find = |name: &str| {
+        let mut meanings = PastRevision::meanings(name, now);
+        meanings.find_map(|wanted| source.resolve(&wanted, stop).transpose()).transpose()
+    };
+    let Some([start, end]) = range_ends(name) else { return find(name) };
+    Ok(find(start)?.zip(find(end)?).map(|(start, end)| format!("{start}..{end}")))
+}
+
 /// Returns whether a name is neither indexed in a repository, nor was added to it for an earlier page.
-fn lacks(repository: &Selected, name: &str) -> bool {
+pub(super) fn lacks(repository: &Selected, name: &str) -> bool {
     !repository.state.revisions.contains_key(name)
 }
 
-/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed. Most plain
-/// names are branches, so they are returned only if the query has `repo:`.
+/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed. The usual
+/// names of default branches are returned only if the query has `repo:`.
 fn names(query: &Compiled) -> BTreeSet<&str> {
     let has_repository =
         query.filters.iter().any(|one| matches!(one, CompiledFilter::Repository(_)));
@@ -263,8 +278,8 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
         CompiledFilter::Revision(_, name) if is_of_code => Some(name.as_str()),
         _ => None,
     });
-    let is_plain = |name: &str| name != "HEAD" && !name.contains(['*', '?', '{']);
-    names.filter(|name| is_past(name) || has_repository && is_plain(name)).collect()
+    let is_looked_up = |name: &str| may_be_tag(name) || has_repository && name != "HEAD";
+    names.filter(|name| is_past(name) || !is_pattern(name) && is_looked_up(name)).collect()
 }
 
 #[derive(Default)]
@@ -275,7 +290,7 @@ impl Gaps {
         Gap::new(reason, message).with_names([name]).append_to(&mut self.0);
     }
 
-    fn add_repository(&mut self, reason: GapReason, message: &str, name: &str) {
+    pub(super) fn add_repository(&mut self, reason: GapReason, message: &str, name: &str) {
         Gap::new(reason, message)
             .with_subjects([GapSubject::repository(name)])
             .append_to(&mut self.0);

@@ -168,7 +168,8 @@ fn hash(request: &SearchRequest, count: u32, growth: Growth) -> u64 {
         false => "",
     };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
-    xxh3_64(format!("{query}\0{}\0{count}{history}{growth}", request.facets).as_bytes())
+    let tags = if query.looks_through_tags() { "\0tags" } else { "" };
+    xxh3_64(format!("{query}\0{}\0{count}{history}{growth}{tags}", request.facets).as_bytes())
 }
 
 /// Returns whether a query names a past commit, or excludes what may be a tag that is not indexed. Earlier releases

@@ -1,7 +1,9 @@
 //! Lists the indexed repositories that a request selects. An answer reports gaps only in these.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::document::RevisionName;
 use crate::search::compile::query::Compiled;
 use crate::search::gaps::unindexed::may_match;
 use crate::search::results::response::Visible;
@@ -15,6 +17,16 @@ pub(crate) struct Selected<'a> {
     pub(crate) place: usize,
     pub(crate) snapshot: &'a Snapshot,
     pub(crate) state: &'a RepositoryState,
+}
+
+impl Selected<'_> {
+    /// Returns the commits of the indexed revisions, without those that a search has added.
+    pub(crate) fn indexed_commits(&self) -> BTreeMap<RevisionName, String> {
+        let id = self.state.info.id;
+        let all = self.state.revisions.iter();
+        let indexed = all.filter(|(name, _)| !self.snapshot.is_past(id, name));
+        indexed.map(|(name, revision)| (name.clone(), revision.commit.clone())).collect()
+    }
 }
 
 /// Returns whether a repository may have results, by its name and its attributes.
