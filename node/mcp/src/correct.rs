@@ -24,7 +24,7 @@ const MATCHES_NOTHING: &str = "matches-nothing";
 const STALE: &str = "stale";
 
 /// Returns the first page of a query. If that page is empty, returns the first page of the first correction with
-/// results.
+/// results. A correction that names another revision is only suggested.
 pub(crate) async fn first_page(
     api: &impl Api,
     typed: &Query,
@@ -44,7 +44,9 @@ pub(crate) async fn first_page(
     if !page.is_empty() {
         return Ok(page);
     }
-    for (query, note) in corrections(&page).into_iter().take(MAX_SUGGESTIONS) {
+    let mut all = corrections(&page);
+    all.retain(|(query, _)| tool_query(query.as_str()).keeps_revisions_of(typed));
+    for (query, note) in all.into_iter().take(MAX_SUGGESTIONS) {
         let query = in_order(query);
         refuse_count(&query)?;
         let corrected = Page::first(api, &query, content).await?;

@@ -143,6 +143,9 @@ impl<'a> Advisor<'a> {
         answer.alerts.extend(alerts.map(SearchNotice::from));
         for query in queries {
             let corrected = self.typed().for_text(&query);
+            if !corrected.keeps_revisions_of(&self.typed()) {
+                continue;
+            }
             let Some(found) = self.first_page(&corrected) else { return };
             let has_results = !found.0.is_empty();
             if has_results && !corrected.searches_pull_requests() {
