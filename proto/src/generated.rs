@@ -199,6 +199,9 @@ pub struct SearchOptions {
     /// Whether the repositories that are found do not count as used.
     #[prost(bool, tag = "12")]
     pub incidental: bool,
+    /// Whether the versions of a file on several branches are one result.
+    #[prost(bool, tag = "13")]
+    pub folds_versions: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ResumeRequest {

@@ -1,4 +1,4 @@
-//! The copies that are folded into a result.
+//! The copies and the other versions that are folded into a result.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -12,6 +12,8 @@ pub const FOLD_COPIES: &str = "copies=fold";
 pub const LISTED_COPIES: usize = 10;
 /// Number of copies that a line of text names.
 const NAMED_COPIES: usize = 2;
+/// Number of branches with other versions that a line of text names.
+const NAMED_VERSIONS: usize = 3;
 
 /// Files with the content of a result, and its versions in vendored code and forks. No page has them as results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -50,6 +52,19 @@ impl Copies {
         }
         format!("{}: {}", self.label(), names.join(", "))
     }
+}
+
+/// Returns `other versions: release/3, release/2, release/1 and 4 more`, or `None` if there are no branches.
+pub fn describe_versions(branches: &[String]) -> Option<String> {
+    if branches.is_empty() {
+        return None;
+    }
+    let (named, others) = branches.split_at(branches.len().min(NAMED_VERSIONS));
+    let mut line = format!("other versions: {}", named.join(", "));
+    if !others.is_empty() {
+        line.push_str(&format!(" and {} more", others.len()));
+    }
+    Some(line)
 }
 
 pub fn file_name(path: &str) -> &str {

@@ -91,6 +91,9 @@ impl ResultWriter for JsonWriter {
         } else if !found.description.is_empty() {
             write_string(into, ",\"description\":", &found.description);
         }
+        if !found.other_versions.is_empty() {
+            field(into, ",\"otherVersions\":", &found.other_versions);
+        }
         field(into, ",\"score\":", &found.score);
         into.push(b'}');
     }
@@ -247,6 +250,7 @@ mod tests {
         found.chunks = vec![chunk("ü\t\u{2028}\n".as_bytes(), false), chunk(b"\xff", true)];
         found.ranges_cut = true;
         found.match_count = 5;
+        found.other_versions = vec!["next".to_owned()];
         found.symbol = Some(symbol(Some("C")));
         found.score = 1.5;
         found

@@ -242,6 +242,10 @@ pub struct SearchResult {
     /// For `select:value.…`: the values in this file, each with its number of matches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub values: Option<Vec<FacetValue>>,
+    /// With `Prefer: copies=fold`: the branches and tags whose other versions of this file are folded into the result,
+    /// newest first. They probably match too, but were not read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_versions: Vec<String>,
     /// The score that orders results, highest first.
     pub score: f32,
 }
@@ -430,6 +434,10 @@ pub struct Facets {
     /// By topic of their repositories.
     #[serde(default)]
     pub topic: Vec<FacetValue>,
+    /// With `Prefer: copies=fold`: the indexed branches and tags of the matching repositories that have several. Each
+    /// count is a number of these repositories.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revision: Vec<FacetValue>,
     /// By kind of document, named as in `type:`; only for `type:any`.
     #[serde(rename = "type", default, skip_serializing_if = "Vec::is_empty")]
     pub kind: Vec<FacetValue>,
@@ -571,6 +579,7 @@ impl From<engine::Facets> for Facets {
             author: values(facets.author),
             updated: values(facets.updated),
             topic: values(facets.topic),
+            revision: values(facets.revision),
             kind: values(facets.kind),
         }
     }

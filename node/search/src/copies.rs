@@ -87,7 +87,7 @@ impl<'a> Comparison<'a> {
         Self { search, forks: RefCell::default() }
     }
 
-    /// Versions of one file on several branches are no copies.
+    /// Versions of one file on several branches are no copies. The engine folds them.
     pub(crate) fn are_copies(&self, one: &SearchResult, other: &SearchResult) -> bool {
         if one.path == other.path && one.repository_id == other.repository_id {
             return false;

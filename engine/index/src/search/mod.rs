@@ -20,6 +20,7 @@ mod submodules;
 mod verify;
 
 pub use candidates::possible::PossibleFiles;
+pub use candidates::versions::{is_demoted, newest_revision_first};
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};

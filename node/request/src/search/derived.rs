@@ -29,6 +29,7 @@ impl Request {
         let engine = &mut probe.engine;
         (engine.page_size, engine.limits.documents) = (results, results);
         (engine.facets, engine.explain, engine.require_complete) = (false, false, false);
+        engine.folds_versions = false;
         Self { purpose: Purpose::Probe, output: Output::Json, ..probe }
             .with(Flag::FoldsCopies, false)
     }
@@ -145,6 +146,10 @@ impl Request {
 
     pub fn with_similar_names(self, similar_names: bool) -> Self {
         Self { engine: SearchRequest { similar_names, ..self.engine }, ..self }
+    }
+
+    pub fn with_folded_versions(self, folds_versions: bool) -> Self {
+        Self { engine: SearchRequest { folds_versions, ..self.engine }, ..self }
     }
 
     pub fn with_share(self, share: u32) -> Self {

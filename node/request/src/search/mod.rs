@@ -93,7 +93,7 @@ pub enum Flag {
     MayDecline = 8,
     /// The visible repositories are those with the files of pull requests.
     SeesPullRequests = 16,
-    /// The copies of a file become one result.
+    /// The copies of a file become one result, and so do its versions on several branches.
     FoldsCopies = 32,
     /// The repositories that are found do not count as used, since the search only serves advice or a page's details.
     Incidental = 64,
@@ -186,6 +186,7 @@ impl Request {
             weights,
             submodules,
             similar_names,
+            folds_versions,
             // The search of this node's shards sets these.
             is_merged: _,
             after_file: _,
@@ -222,7 +223,9 @@ impl Request {
         let options =
             (page_size, context_lines, chunks, facets, facet_values, require_complete, step);
         let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
-        Some(format!("{options:?} {output:?} {budgets:?} {share} {first:?} {weights:?}"))
+        Some(format!(
+            "{options:?} {output:?} {budgets:?} {share} {first:?} {weights:?} {folds_versions}"
+        ))
     }
 }
 

@@ -133,6 +133,7 @@ mod tests {
         |request| request.facets = true,
         |request| request.facet_values += 1,
         |request| request.require_complete = true,
+        |request| request.folds_versions = true,
         |request| request.shards = Some(vec![0, 1]),
         |request| request.share += 1,
         |request| request.first = Some(10),

@@ -82,5 +82,6 @@ pub(super) fn read_headers(headers: &MetadataMap) -> Result<SearchOptions, Statu
         detect_submodules: headers.contains_key(DETECT_SUBMODULES),
         may_decline: headers.contains_key(MAY_DECLINE),
         incidental: headers.contains_key(INCIDENTAL),
+        folds_versions: false,
     })
 }

@@ -93,6 +93,7 @@ fn encode_options(caller: &Actor, request: &Request) -> proto::SearchOptions {
             .is_some_and(|scope| scope.step == SubmoduleStep::Detect),
         may_decline: request.has(Flag::MayDecline),
         incidental: request.has(Flag::Incidental),
+        folds_versions: request.folds_versions,
     }
 }
 
@@ -136,6 +137,7 @@ pub(super) fn decode_request(
         cursor: (!message.cursor.is_empty()).then_some(message.cursor),
         share: message.share.max(1),
         similar_names: options.similar_names,
+        folds_versions: options.folds_versions,
         first: (message.first > 0).then(|| size(message.first)),
         caller: options.caller_number.unwrap_or_else(|| number_of(caller)),
         limits: Limits {

@@ -27,9 +27,14 @@ const MAX_SEARCHES: usize = 4;
 const GROWTH: usize = 3;
 const MAX_COMPARED: usize = 500;
 
+/// Returns whether the client wants folded copies and versions. The engine folds the versions.
+pub(super) fn is_wanted(request: &Request) -> bool {
+    request.has(Flag::FoldsCopies) && request.purpose() != Purpose::Pipe && request.chunks
+}
+
 /// Returns whether the client wants folded copies, and the results are lines of files. `count:` asks for a number of files.
 pub(super) fn applies(request: &Request) -> bool {
-    if !request.has(Flag::FoldsCopies) || request.purpose() == Purpose::Pipe || !request.chunks {
+    if !is_wanted(request) {
         return false;
     }
     let query = request.query();

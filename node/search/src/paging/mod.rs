@@ -42,6 +42,7 @@ pub(crate) fn fill_page(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>)
         return next.run(request, sink);
     }
     let position = Beginning::read(search)?;
+    let request = &request.clone().with_folded_versions(folding::is_wanted(request));
     let mut page = Page { request, next, sink, sent: Vec::new() };
     let (mut response, next) = match folding::applies(request) {
         true => folding::fill(search, &position, &mut page)?,

@@ -307,6 +307,9 @@ fn all_candidates<'a>(
         let mut found = candidates(query, snapshot, loaded, mount, &request.visible, pace).await;
         if let Ok(segment) = &mut found {
             segment.may_defer = may_defer;
+            if mode.folds_versions {
+                segment.off_main = segment.find_off_main();
+            }
         }
         if let Ok(segment) = &found
             && (wants_all || number < SAMPLE)

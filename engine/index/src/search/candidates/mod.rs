@@ -14,3 +14,4 @@ pub(crate) mod screen;
 pub(super) mod segment;
 mod shortcuts;
 pub(super) mod units;
+pub(super) mod versions;

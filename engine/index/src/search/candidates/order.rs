@@ -25,8 +25,10 @@ use crate::search::paging::position::FilePosition;
 use crate::segment::symbols::folded_name;
 
 const MAX_PRIOR: usize = 127;
+/// Added to the prior of every document that is not [demoted](SegmentCandidates::demoted).
+const PREFERRED: usize = MAX_PRIOR + 1;
 /// Prior of an ordinary file without gains.
-const ORDINARY: usize = 12;
+const ORDINARY: usize = PREFERRED + 12;
 /// Gains in prior, in this order: the document defines a term of the query; it defines a name that begins with a term;
 /// its path contains a term.
 const DEFINING: usize = 24;
@@ -40,7 +42,7 @@ const SEVERAL_WORDS: usize = 2;
 /// Number of segments read first. Each later step doubles the total.
 const FIRST_SEGMENTS: usize = 4;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) segment: u32,
     pub(crate) document: u32,
@@ -302,7 +304,23 @@ async fn priors(
             with_prior(&mut by_prior, prior, left.len()).insert(document);
         }
     }
-    Ok(by_prior)
+    Ok(raise_preferred(by_prior, candidates.demoted(query)))
+}
+
+/// Raises the priors of all documents but the demoted ones. Priors are ascending, before and after.
+fn raise_preferred(by_prior: Vec<(usize, Bits)>, demoted: Option<&Bits>) -> Vec<(usize, Bits)> {
+    let mut lower = Vec::new();
+    let mut raised = Vec::new();
+    for (prior, mut documents) in by_prior {
+        if let Some(demoted) = demoted {
+            let mut staying = documents.clone();
+            staying.and(demoted);
+            lower.push((prior, staying));
+            documents.and_not(demoted);
+        }
+        raised.push((PREFERRED + prior, documents));
+    }
+    lower.into_iter().chain(raised).filter(|(_, documents)| !documents.is_empty()).collect()
 }
 
 /// Returns the set of a prior among ascending ones, and adds an empty set of `len` documents if there is none.

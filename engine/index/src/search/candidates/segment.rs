@@ -37,6 +37,8 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) mount: Option<&'a Mounted>,
     /// Visible documents that pass the filters.
     pub(crate) left: Bits,
+    /// Those of them that the main revision of their repository lacks, if there are any and versions are folded.
+    pub(super) off_main: Option<Bits>,
     /// Units with visible texts; `None` if all texts are visible.
     seen: Option<Bits>,
     /// Documents whose path matches, by atom.
@@ -328,6 +330,7 @@ pub(crate) async fn candidates<'a>(
         view,
         mount,
         left,
+        off_main: None,
         seen,
         paths,
         filters,

@@ -1,5 +1,6 @@
 //! Settings of a search that follow from its query and its request.
 
+use aeterna_query::About;
 use aeterna_query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 
 use super::query::Compiled;
@@ -18,6 +19,8 @@ pub(crate) struct Mode {
     pub(crate) repositories: bool,
     /// Whether the results are definitions.
     pub(crate) symbols: bool,
+    /// Whether the versions of a file are one result.
+    pub(crate) folds_versions: bool,
     /// Set if the results are ordered by repository and path instead of by rank.
     pub(crate) file_order: Option<FileOrder>,
     /// Set if documents are only counted.
@@ -46,6 +49,7 @@ impl Mode {
             window_size: WindowSize::new(query, pinned.cursor.share, pinned.growth),
             repositories,
             symbols: query.wants_symbols(),
+            folds_versions: request.folds_versions && can_fold_versions(query, request),
             file_order: None,
             count: count.filter(|method| applies(method) && query.question.is_none()),
         }
@@ -55,6 +59,21 @@ impl Mode {
     pub(crate) fn only_counts(&self) -> bool {
         self.repositories || self.count.is_some()
     }
+}
+
+/// Returns whether the results are ranked files of revisions that have names. `count:` asks for every version.
+fn can_fold_versions(query: &Compiled, request: &SearchRequest) -> bool {
+    let options = &query.options;
+    matches!(options.result_type, ResultType::File | ResultType::Path)
+        && options.select.is_none()
+        && options.count.is_none()
+        && query.about == About::Code
+        && query.history.is_none()
+        && query.question.is_none()
+        && !query.pull_requests
+        && !query.dependencies
+        && request.after_file.is_none()
+        && !request.query.names_past_revision()
 }
 
 /// Returns the number of results per page that a request asks for. For definitions, it counts the documents that

@@ -44,6 +44,8 @@ const MIN_BATCH: usize = 64;
 const MAX_GROWTH: usize = 4;
 /// Size of the batches for rare groups. They are small, because each group soon has enough matches.
 const RARE_BATCH: usize = 32;
+/// Upper bound of [`versions_per_file`], which is too high if most files are missing from their main revisions.
+const MAX_VERSIONS_PER_FILE: usize = 16;
 
 /// All priorities are below this number, which is the limit of a group that still has room.
 const OPEN: u64 = 1 << 48;
@@ -150,10 +152,21 @@ pub(super) fn is_needless(running: Running, candidates: &[Candidate]) -> bool {
     let Running { query, segments, .. } = running;
     let reads_further = |atom: &Atom| atom.is_narrowed() || atom.plan.crosses_lines;
     let units = |atom| segments.iter().map(move |segment| u64::from(segment.unit_count(atom)));
+    let versions = versions_per_file(running, candidates);
     query.history.is_none()
         && !query.atoms.iter().any(reads_further)
-        && candidates.len() as u64 * MIN_COST <= room(running, CountMethod::Estimate)
-        && (0..query.atoms.len()).flat_map(units).sum::<u64>() * UNIT_BYTES as u64 <= SMALL_BYTES
+        && candidates.len() as u64 / versions * MIN_COST <= room(running, CountMethod::Estimate)
+        && (0..query.atoms.len()).flat_map(units).sum::<u64>() / versions * UNIT_BYTES as u64
+            <= SMALL_BYTES
+}
+
+/// Estimates how many candidates there are for each that is read. It is 1 unless versions are folded.
+fn versions_per_file(running: Running, candidates: &[Candidate]) -> u64 {
+    if !running.has_versions() {
+        return 1;
+    }
+    let on_main = candidates.iter().filter(|candidate| !running.is_off_main(**candidate)).count();
+    (candidates.len() / on_main.max(1)).clamp(1, MAX_VERSIONS_PER_FILE) as u64
 }
 
 pub(super) fn draw(

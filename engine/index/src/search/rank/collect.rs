@@ -265,9 +265,22 @@ impl Collector {
             author: most_frequent(authors, most),
             updated: newest(months, most),
             topic: most_frequent(topics, most),
+            revision: most_frequent(self.revisions(running), most),
             kind: Vec::new(),
             exact,
         }
+    }
+
+    /// Returns the values of [`Facets::revision`]. The files of a revision are unknown, as most versions are not read.
+    fn revisions(&self, running: Running) -> Vec<(String, u64)> {
+        if !running.mode.folds_versions {
+            return Vec::new();
+        }
+        let mut counts: HashMap<&str, u64> = HashMap::new();
+        for name in self.repositories.keys().flat_map(|id| running.revisions_to_choose(*id)) {
+            *counts.entry(name).or_default() += 1;
+        }
+        counts.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
     }
 }
 

@@ -26,6 +26,9 @@ pub struct Finding {
     /// Indexed branches and tags that hold the document, sorted, the default branch first. A commit that is not
     /// indexed precedes them, as its abbreviated id.
     pub branches: Vec<String>,
+    /// If [versions are folded](crate::search::SearchRequest::folds_versions): the revisions with another content at this
+    /// path, newest first. Their texts were not read, but those that the index rules out are left out.
+    pub other_versions: Vec<String>,
     /// File path; empty for a repository and a commit. A [`ticket`](Self::ticket) has one such as `issues/7`.
     pub path: Vec<u8>,
     /// Matched byte ranges of the path.
@@ -70,6 +73,7 @@ impl Finding {
             description: String::new(),
             commit: String::new(),
             branches: Vec::new(),
+            other_versions: Vec::new(),
             path: Vec::new(),
             path_ranges: Vec::new(),
             content: None,

@@ -172,6 +172,11 @@ pub struct SearchRequest {
     /// Whether `sym:NAME` matches the whole names that `NAME` may be a typo of. The results are then only advice:
     /// definitions in cold storage are left out without notice.
     pub similar_names: bool,
+    /// Whether the versions that several revisions have of a file are one result, and count once. That result is the
+    /// default branch's version if it matches, and otherwise the [newest](crate::search::newest_revision_first) that
+    /// does. Unless the query selects revisions, results of default branches precede all others. It has no effect with
+    /// `count:` or `select:`, on a question, or if the results are not ranked files.
+    pub folds_versions: bool,
     /// The repositories that are stale, or that lack the searched kind of documents. The answer accounts for them.
     pub facts: CatalogFacts,
 }
@@ -204,6 +209,7 @@ impl SearchRequest {
             count_method: None,
             submodules: None,
             similar_names: false,
+            folds_versions: false,
             facts: CatalogFacts::default(),
         }
     }
@@ -342,6 +348,10 @@ pub struct Facets {
     /// By topic of the repository. Nodes of earlier versions omit it.
     #[serde(default)]
     pub topic: Vec<FacetValue>,
+    /// If [versions are folded](SearchRequest::folds_versions): the revisions of the matching repositories that have
+    /// several, each with its number of these repositories.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revision: Vec<FacetValue>,
     /// By kind of document, in the words of `type:`; only for `type:any`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kind: Vec<FacetValue>,

@@ -277,11 +277,13 @@ struct AllFacets {
     author: HashMap<String, u64>,
     updated: HashMap<String, u64>,
     topic: HashMap<String, u64>,
+    revision: HashMap<String, u64>,
 }
 
 impl AllFacets {
     fn add(&mut self, facets: Facets) {
-        let Facets { language, repository, author, updated, topic, kind: _, exact } = facets;
+        let Facets { language, repository, author, updated, topic, revision, kind: _, exact } =
+            facets;
         self.is_reported = true;
         self.inexact |= !exact;
         for (all, values) in [
@@ -290,6 +292,7 @@ impl AllFacets {
             (&mut self.author, author),
             (&mut self.updated, updated),
             (&mut self.topic, topic),
+            (&mut self.revision, revision),
         ] {
             for FacetValue { value, count } in values {
                 let all = all.entry(value).or_default();
@@ -305,6 +308,7 @@ impl AllFacets {
             author: most_frequent(self.author, FACET_VALUES),
             updated: newest(self.updated, FACET_VALUES),
             topic: most_frequent(self.topic, FACET_VALUES),
+            revision: most_frequent(self.revision, FACET_VALUES),
             kind: Vec::new(),
             exact: !self.inexact,
         })

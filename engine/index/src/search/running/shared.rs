@@ -244,10 +244,12 @@ impl<'a> Running<'a> {
 
     /// Returns a result without its content, or `None` if the repository no longer exists.
     pub(crate) fn describe(&self, verified: &Verified) -> Result<Option<Finding>, IndexError> {
-        self.describe_in(verified, &|_| true)
+        let Some(mut result) = self.describe_in(verified, &|_| true)? else { return Ok(None) };
+        result.other_versions = self.other_versions(verified.candidate())?;
+        Ok(Some(result))
     }
 
-    /// Like [`Self::describe`], with only the kept revisions.
+    /// Like [`Self::describe`], with only the kept revisions and no other versions.
     pub(crate) fn describe_in(
         &self,
         verified: &Verified,

@@ -109,7 +109,7 @@ fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchReques
         within: 0,
         shards: states.map(|(shard, snapshot)| (shard.number(), snapshot.state())).collect(),
         visible: None,
-        ranking: Some(RANKING),
+        ranking: Some(ranking_of(request)),
     };
     let is_open =
         |number: &u32| cursor.shards.binary_search_by_key(number, |(open, _)| *open).is_ok();
@@ -136,7 +136,8 @@ fn at_cursor(
     let mut cursor = Cursor::decode(text).ok_or(SearchFailure::BadCursor)?;
     let growth = growth_of(&cursor, request, count).ok_or(SearchFailure::BadCursor)?;
     let is_at_start = (cursor.window, cursor.within) == (0, 0);
-    if cursor.ranking.replace(RANKING) != Some(RANKING) && !is_at_start {
+    let ranking = ranking_of(request);
+    if cursor.ranking.replace(ranking) != Some(ranking) && !is_at_start {
         return Err(SearchFailure::ExpiredCursor);
     }
     let is_of_history = request.query.history_kind().is_some();
@@ -153,6 +154,12 @@ fn at_cursor(
     let (shards, snapshots) = found.ok_or(SearchFailure::ExpiredCursor)?.into_iter().unzip();
     let is_enlarged = cursor.request != hash(request, count, growth);
     Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth, is_enlarged })
+}
+
+/// Folding versions changes the order of candidates. It is no part of [`hash`], since nodes of 0.6.0 ignore the option
+/// and must still be asked.
+fn ranking_of(request: &SearchRequest) -> u64 {
+    RANKING | (u64::from(request.folds_versions) << 32)
 }
 
 /// Returns a hash of the settings that the results depend on.

@@ -5,6 +5,7 @@ pub(super) mod containers;
 mod definitions;
 pub(super) mod expression;
 pub(super) mod interruptible;
+mod leaders;
 pub(super) mod line_feeds;
 mod long_lines;
 pub(super) mod matches;

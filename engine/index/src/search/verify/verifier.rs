@@ -9,6 +9,7 @@ use super::matches::Matches;
 use super::scan::Scan;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::candidates::versions::DEMOTION;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::dependencies::Readers;
 use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
@@ -196,7 +197,12 @@ impl<'a> Verifier<'a> {
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
         let Some(verified) = self.count(segment, document)? else { return Ok(None) };
-        Ok(Some(Verified { score: self.score(&verified)?, ..verified }))
+        let mut score = self.score(&verified)?;
+        let demoted = self.segments[segment as usize].demoted(self.query);
+        if demoted.is_some_and(|documents| documents.contains(document)) {
+            score -= DEMOTION;
+        }
+        Ok(Some(Verified { score, ..verified }))
     }
 
     /// Like [`verify`](Self::verify), without a score.

@@ -2,6 +2,7 @@
 
 use std::vec;
 
+use super::leaders::Leaders;
 use super::read_ahead::{fetch_blobs, may_be_cold, request_ahead, verify_in_parts};
 use super::verifier::{Interrupted, Verified, Verifier};
 use super::window_size::WindowSize;
@@ -75,6 +76,7 @@ pub(crate) struct Windows {
     /// Set while documents are verified only to be counted.
     depth: Option<Depth>,
     held: Held,
+    leaders: Leaders,
     /// Start of the window from which results are taken.
     start: usize,
     /// Number of results taken from that window.
@@ -110,6 +112,7 @@ impl Windows {
             writes_at_once,
             depth: None,
             held: Held::default(),
+            leaders: Leaders::default(),
             start,
             within,
             ready: None,
@@ -281,8 +284,30 @@ impl Windows {
         }
     }
 
+    /// Returns the candidates that match. If versions are folded, these are only the [leaders](super::leaders).
+    fn verify(
+        &mut self,
+        running: Running,
+        window: &[Candidate],
+    ) -> Result<Vec<Verified>, IndexError> {
+        if !running.has_versions() {
+            return self.verify_all(running, window);
+        }
+        let (off_main, on_main): (Vec<Candidate>, Vec<Candidate>) =
+            window.iter().copied().partition(|candidate| running.is_off_main(*candidate));
+        let mut found = self.verify_all(running, &on_main)?;
+        self.leaders.add(running, &found);
+        let leaders = self.leaders.select(running, off_main)?;
+        found.extend(self.verify_all(running, &leaders)?);
+        Ok(found)
+    }
+
     /// Verifies candidates in parallel. Documents of one unit are neighbours, so that few threads read the same unit.
-    fn verify(&self, running: Running, window: &[Candidate]) -> Result<Vec<Verified>, IndexError> {
+    fn verify_all(
+        &self,
+        running: Running,
+        window: &[Candidate],
+    ) -> Result<Vec<Verified>, IndexError> {
         if running.mode.exhaustive || !running.query.reads_content() {
             fetch_blobs(running.segments, window);
         }

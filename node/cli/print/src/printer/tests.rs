@@ -44,6 +44,7 @@ fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -
         change: None,
         hunks: Vec::new(),
         description: None,
+        other_versions: Vec::new(),
         score: 0.0,
     }
 }
