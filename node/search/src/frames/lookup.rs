@@ -190,6 +190,6 @@ impl<'a> Lookup<'a> {
     ) -> Result<Vec<SearchResult>, String> {
         // In a group, `case:` does not apply to the typed filters.
         let group = any_of([all_of([Qualifier::Case.with("no").as_str(), query])]);
-        self.side.find(&group, files, content)
+        self.side.find_versions(&group, files, content)
     }
 }

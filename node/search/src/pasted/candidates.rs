@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use aeterna_index::search::is_demoted;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::search::{Chunk, SearchResult};
 
@@ -44,6 +45,8 @@ pub(super) struct Line {
     pub is_named: bool,
     /// Whether the text is a string literal, in a file that is no test, manual or translation.
     pub is_in_code: bool,
+    /// Whether versions are folded, and only other branches than the default one have the line.
+    is_demoted: bool,
 }
 
 impl Line {
@@ -77,10 +80,11 @@ impl Sought<'_> {
         self.lines.truncate(MAX_LINES);
     }
 
-    /// Ties are ordered by place, and so alike on every node.
+    /// Ties are ordered by place, and so alike on every node. Default branches come first.
     fn sort(&mut self) {
         self.lines.sort_by(|a, b| {
-            let [one, two] = [a, b].map(|it| (&it.result.repository, &it.result.path, it.number));
+            let [one, two] =
+                [a, b].map(|it| (it.is_demoted, &it.result.repository, &it.result.path, it.number));
             b.result.score.total_cmp(&a.result.score).then_with(|| one.cmp(&two))
         });
     }
@@ -135,6 +139,7 @@ pub(super) fn read(
                     },
                     number,
                     message: one.index,
+                    is_demoted: is_demoted(file.score),
                     fit,
                     is_named: context.of_position(&one.message, &file, number) > 0.0,
                     is_in_code: template.is_string

@@ -4,7 +4,6 @@ use aeterna_node_api::copies::{CopiedFile, Copies};
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT};
 use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind, is_exception};
 use aeterna_node_api::search::{Count, Relation, SearchNotice, SearchResult};
-use aeterna_node_request::search::Flag;
 use aeterna_node_scoring::is_comment;
 use aeterna_query::Qualifier;
 
@@ -112,11 +111,19 @@ fn of_messages(side: &Side<'_>, lines: Vec<Line>) -> (PastedKind, Found) {
 }
 
 impl Found {
-    /// Keeps the first results. If the client wants that, their copies take no places, and an alert names them.
+    /// Keeps the first results. If the client wants that, other versions and copies take no places, and an alert names
+    /// the copies.
     fn folded(mut self, side: &Side<'_>, count: usize) -> Self {
-        let folds = side.search.request.has(Flag::FoldsCopies);
+        let folds = side.folds();
         let (comparison, mut copies) = (Comparison::new(side.search), Vec::new());
         for mut result in std::mem::take(&mut self.related) {
+            // The searches for different words may each have found another version.
+            let is_version = |shown: &SearchResult| {
+                is_same_file(shown, &result) && shown.object != result.object
+            };
+            if folds && self.related.iter().any(is_version) {
+                continue;
+            }
             let is_copy = |shown: &SearchResult| folds && comparison.are_copies(shown, &result);
             match self.related.iter().position(is_copy) {
                 Some(at) => {

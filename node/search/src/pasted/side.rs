@@ -4,6 +4,7 @@ use std::cell::{OnceCell, RefCell};
 
 use aeterna_node_api::pasted::PastedText;
 use aeterna_node_api::search::{SearchResult, Skipped};
+use aeterna_node_request::search::Flag;
 use aeterna_query::Query;
 
 use crate::Search;
@@ -37,14 +38,29 @@ impl<'a> Side<'a> {
         request.results_per_page().unwrap_or(request.page_size)
     }
 
+    /// Returns whether the client wants copies and versions to be folded.
+    pub(super) fn folds(&self) -> bool {
+        self.search.request.has(Flag::FoldsCopies)
+    }
+
     /// Returns the first files of an exact search. The error is the reason for a failure.
-    pub(crate) fn find(
+    pub(super) fn find(
         &self,
         query: &str,
         files: usize,
         content: Content,
     ) -> Result<Vec<SearchResult>, String> {
-        self.run(self.pasted.narrowed(query), files, content)
+        self.run(self.pasted.narrowed(query), files, content, self.folds())
+    }
+
+    /// Like [`Self::find`], but never folds versions, since a frame may fit only one of them.
+    pub(crate) fn find_versions(
+        &self,
+        query: &str,
+        files: usize,
+        content: Content,
+    ) -> Result<Vec<SearchResult>, String> {
+        self.run(self.pasted.narrowed(query), files, content, false)
     }
 
     /// Returns the best files for some words, each with its passage.
@@ -55,6 +71,7 @@ impl<'a> Side<'a> {
             self.pasted.narrowed(words).as_question(),
             files,
             Content::Lines { matches, context },
+            false,
         )
     }
 
@@ -63,11 +80,12 @@ impl<'a> Side<'a> {
         query: Query,
         files: usize,
         content: Content,
+        folds_versions: bool,
     ) -> Result<Vec<SearchResult>, String> {
         if self.search.time_left().is_zero() {
             return Err("the search for the text took too long; narrow it with `repo:`".to_owned());
         }
-        let request = self.search.probe(query, files);
+        let request = self.search.probe(query, files).with_folded_versions(folds_versions);
         let request = match content {
             Content::None => request.with_chunks(false),
             Content::Lines { matches, context } => {
