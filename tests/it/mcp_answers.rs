@@ -300,7 +300,10 @@ fn revisions_are_listed_and_distinguished() {
     assert_eq!(shop.server.cli(&set).code, 0);
     assert_eq!(shop.server.cli(&["repo", "sync", "owner/shop", "--wait"]).code, 0);
     assert_eq!(shop.call("list", &json!({})), "owner/shop (main, next)");
-    let answer = shop.search("needle");
+    let folded = shop.search("needle");
+    assert!(folded.contains("1:needle one") && !folded.contains("needle two"), "{folded}");
+    assert!(folded.contains("other versions: next"), "{folded}");
+    let answer = shop.call("search", &json!({"query": "needle", "copies": "all"}));
     assert!(answer.contains("1:needle one") && answer.contains("1:needle two"), "{answer}");
     assert!(answer.contains("a.txt (revision "), "{answer}");
 }

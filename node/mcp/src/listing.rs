@@ -473,6 +473,7 @@ pub(crate) async fn write(
         }
         title.push_str(if rank.is_further_passage { " (related)" } else { remark(section) });
         described.add(&result, &mut title);
+        rows.extend(versions_of(&result, &mut answer));
         rows.extend(copies_of(&result, &mut answer));
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
@@ -505,6 +506,14 @@ fn remark(section: Section) -> &'static str {
         Section::Generated => " (generated)",
         Section::Related => " (related, not exact)",
     }
+}
+
+fn versions_of(result: &SearchResult, answer: &mut Answer) -> Option<Row> {
+    let line = aeterna_node_api::copies::describe_versions(&result.other_versions)?;
+    answer.note(
+        "other versions may match too; `rev:BRANCH` or `copies: \"all\"` searches them".to_owned(),
+    );
+    Some(Row::plain(one_line(&line)))
 }
 
 fn copies_of(result: &SearchResult, answer: &mut Answer) -> Option<Row> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
+use aeterna_node_api::copies::describe_versions;
 use aeterna_node_api::dependencies::Ecosystems;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
@@ -25,6 +26,8 @@ pub struct Listing {
     shown: u64,
     /// Number of files that are folded into the shown results.
     copies: u64,
+    /// Whether other versions are folded into a shown result.
+    has_versions: bool,
     /// Whether there are results beyond the limit.
     is_full: bool,
     /// Type of the first result.
@@ -55,6 +58,7 @@ impl Listing {
             limit,
             shown: 0,
             copies: 0,
+            has_versions: false,
             ecosystems: Ecosystems::default(),
             is_full: false,
             kind: None,
@@ -132,6 +136,10 @@ impl Listing {
             return Ok(());
         }
         self.shown += u64::from(self.printer.result(result)?);
+        if let Some(line) = describe_versions(&result.other_versions) {
+            self.printer.other_versions(&line)?;
+            self.has_versions = true;
+        }
         if let Some(copies) = &result.copies {
             self.printer.copies(copies)?;
             self.copies += copies.count.value;
@@ -150,6 +158,11 @@ impl Listing {
         warn_of_several_pull_requests(&self.pull_requests);
         if has_more || self.is_full {
             rest(query, count, self.kind, self.shown + self.copies);
+        }
+        if self.has_versions {
+            eprintln!(
+                "other versions of these files may match too; add count:all or rev:BRANCH to search them"
+            );
         }
         if self.copies > 0 {
             eprintln!(

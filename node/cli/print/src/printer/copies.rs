@@ -1,4 +1,4 @@
-//! The line below a result that names its copies.
+//! The lines below a result that name its other versions and its copies.
 
 use std::io::{self, Write};
 
@@ -14,6 +14,14 @@ impl<W: Write> Printer<W> {
             let on_disk = self.local.find(repository, path);
             printable(&on_disk.unwrap_or_else(|| [repository, path].join(&b':')))
         });
+        self.remark_below(&line)
+    }
+
+    pub(crate) fn other_versions(&mut self, line: &str) -> io::Result<()> {
+        self.remark_below(&printable(line.as_bytes()))
+    }
+
+    fn remark_below(&mut self, line: &str) -> io::Result<()> {
         paint(&mut self.out, DIM, self.colors, line.as_bytes())?;
         self.out.write_all(b"\n")
     }
