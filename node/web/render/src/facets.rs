@@ -1,9 +1,9 @@
-//! Result counts by repository, language, folder, owner, author and month, as links that choose or exclude values.
+//! Result counts by repository, branch, language, folder, owner, author and month, as links that choose or exclude values.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use aeterna_index::search::FACET_VALUES;
+use aeterna_index::search::{FACET_VALUES, newest_revision_first};
 use aeterna_node_api::facets::FacetCounts;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::search::{Count, FacetValue, Relation};
@@ -27,8 +27,9 @@ const VALUE_MARKUP: usize = 110;
 /// Length of a name that fits on one line beside its count.
 const LINE_BYTES: usize = 17;
 /// The qualifiers that have a facet, in display order.
-const QUALIFIERS: [Qualifier; 6] = [
+const QUALIFIERS: [Qualifier; 7] = [
     Qualifier::Repository,
+    Qualifier::Revision,
     Qualifier::Language,
     Qualifier::Organisation,
     Qualifier::Topic,
@@ -100,6 +101,7 @@ impl<'q> List<'q> {
         let is_of_history = self.narrowed.history_kind().is_some();
         match (self.qualifier, self.about) {
             (Qualifier::Repository, _) => "Repository",
+            (Qualifier::Revision, _) => "Branch",
             (Qualifier::Language, _) => "Language",
             (Qualifier::Organisation, _) => "Repository owner",
             (Qualifier::Topic, _) => "Topic",
@@ -130,11 +132,12 @@ impl<'q> List<'q> {
         };
         // If some values are selected, all others are excluded already and need no link for exclusion.
         let exclude = chosen.is_none().then(|| self.narrowed.excluding(&term));
-        Value {
-            is_chosen: self.is_chosen(name),
-            exclude: exclude.map(|query| links::search(query.text())),
-            ..Value::new(name, count, &toggled)
+        let value = Value { is_chosen: self.is_chosen(name), ..Value::new(name, count, &toggled) };
+        // The files of a branch are not counted, and excluding it would also hide the files that it shares with others.
+        if self.qualifier == Qualifier::Revision {
+            return Value { count: String::new(), ..value };
         }
+        Value { exclude: exclude.map(|query| links::search(query.text())), ..value }
     }
 
     /// Lists the selected values, and as many others as fit into `bytes` of HTML.
@@ -182,6 +185,7 @@ pub fn values_of(
         Qualifier::Repository => &facets.repository,
         Qualifier::Language => &facets.language,
         Qualifier::Organisation => return owners(counts),
+        Qualifier::Revision => return branches(counts),
         Qualifier::Topic => &facets.topic,
         Qualifier::Author => &facets.author,
         _ => &facets.updated,
@@ -197,6 +201,15 @@ pub fn values_of(
     let amount =
         if qualifier == Qualifier::Repository { Amount::of_repository } else { Amount::within };
     values.into_iter().map(|(name, count)| (name.to_owned(), amount(counts, count))).collect()
+}
+
+/// Lists the branches that most repositories have first, and among those the newest.
+fn branches(counts: &FacetCounts) -> Vec<(String, Amount)> {
+    let mut all: Vec<&FacetValue> = counts.facets.revision.iter().collect();
+    all.sort_by(|a, b| {
+        b.count.cmp(&a.count).then_with(|| newest_revision_first(&a.value, &b.value))
+    });
+    all.into_iter().map(|one| (one.value.clone(), Amount::within(counts, one.count))).collect()
 }
 
 /// Adds up the repositories of each owner, most frequent first.
@@ -313,7 +326,10 @@ impl Facets {
         let mut by_folder = by_folder(query, counts);
         let mut left = PAGE_BYTES.saturating_sub(by_folder.as_ref().map_or(0, |facet| facet.bytes));
         for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
-            if !matches!(list.qualifier, Qualifier::Repository | Qualifier::Language) {
+            if !matches!(
+                list.qualifier,
+                Qualifier::Repository | Qualifier::Revision | Qualifier::Language
+            ) {
                 facets.extend(by_folder.take());
             }
             let facet = list.facet(left / lists_left);

@@ -20,6 +20,7 @@ pub mod html;
 pub mod hunks;
 pub mod links;
 mod messages;
+mod other_versions;
 pub mod outline;
 mod people;
 pub mod results;

@@ -15,6 +15,7 @@ use super::code::{Mark, marked};
 use super::copies::CopyList;
 use super::facets::nouns_of;
 use super::html::Html;
+use super::other_versions::OtherVersions;
 use super::snippets::{Line, Room, Snippets, best, definition};
 use super::{filters, links, text};
 
@@ -70,6 +71,7 @@ struct Hit {
     is_cut: bool,
     /// Link to a search in this file alone, if the page has other files too.
     all: Option<String>,
+    other_versions: Option<OtherVersions>,
     copies: Option<CopyList>,
 }
 
@@ -203,6 +205,8 @@ fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room:
             (links::with_query(&links::file_of(result), carried), marked(&outer_path, &marks))
         }
     };
+    let other_versions = other_versions(result, listing, room.bytes / 2);
+    room.bytes = room.bytes.saturating_sub(other_versions.as_ref().map_or(0, |line| line.bytes));
     let copies = CopyList::new(result, query, room.bytes * 2 / 3);
     room.bytes = room.bytes.saturating_sub(copies.as_ref().map_or(0, |list| list.bytes));
     let language = result.language.as_deref().unwrap_or_default();
@@ -246,8 +250,21 @@ fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room:
         chunks: split_at_gaps(chunks),
         is_cut,
         all,
+        other_versions,
         copies,
     }
+}
+
+fn other_versions(result: &SearchResult, listing: &Listing, bytes: usize) -> Option<OtherVersions> {
+    if result.other_versions.is_empty() {
+        return None;
+    }
+    let is_selectable = listing.kind == Kind::Matches && result.path_base64.is_none();
+    let all = is_selectable.then(|| {
+        let query = in_file(&listing.query.grouped(), result);
+        links::search(query.with_option(Qualifier::Count, "all").text())
+    });
+    Some(OtherVersions::new(result, listing.carried(), all, bytes))
 }
 
 /// Narrows a query to the file of one of its results.

@@ -170,6 +170,7 @@ impl Tab {
 
 /// Counts the results that the page of a query shows. Blocks.
 fn count(search: Search<'_>, query: &Query, code: Option<&CountedCode>) -> Result<Count, Problem> {
+    let folds_versions = !query.has(Qualifier::Count);
     let query = query.without_option(Qualifier::Count);
     let probe =
         search.probe(query.clone(), MAX_COUNTED).with(Flag::Incidental, true).within(TIME_LIMIT);
@@ -179,7 +180,8 @@ fn count(search: Search<'_>, query: &Query, code: Option<&CountedCode>) -> Resul
     let probe = probe.with_visible(visible, &search.state.manager);
     let search = search.with(&probe);
     let shown = phrase::shown(search).map_or(query, |(together, _)| together);
-    let mut probe = search.probe(shown.clone(), MAX_COUNTED).with(Flag::Incidental, true);
+    let probe = search.probe(shown.clone(), MAX_COUNTED).with(Flag::Incidental, true);
+    let mut probe = probe.with_folded_versions(folds_versions);
     let mut files = None;
     if Counting::for_query(&shown) == Counting::Repositories {
         files = code.filter(|code| code.has_files_of(&shown)).map(|code| &code.counts);

@@ -41,5 +41,6 @@ pub(super) fn shown(search: Search<'_>) -> Option<(Query, Query)> {
 
 fn count(search: Search<'_>, query: Query, page_size: usize) -> Option<Count> {
     let probe = search.probe(query, page_size).with_chunks(false).within(TIME_LIMIT);
+    let probe = probe.with_folded_versions(true);
     Some(Count::from(search.collect(&probe).ok()?.1.counts.documents))
 }
