@@ -38,6 +38,7 @@ mod dependencies;
 mod encodings;
 mod error_codes;
 mod exclusions;
+mod file_versions;
 mod folders;
 mod forge_kinds;
 mod forge_permissions;
