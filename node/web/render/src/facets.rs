@@ -68,8 +68,9 @@ impl<'q> List<'q> {
             !matches!(qualifier, Qualifier::Author | Qualifier::Updated)
                 || narrowed.submodules() != Some(true)
         };
-        // A single owner narrows nothing, and one for each repository repeats their list.
+        // A single repository or owner narrows nothing, and an owner for each repository repeats their list.
         let is_useful = |list: &Self| match list.qualifier {
+            Qualifier::Repository if list.choice.is_none() => list.values.len() > 1,
             Qualifier::Organisation if list.choice.is_none() => {
                 (2..counts.facets.repository.len()).contains(&list.values.len())
             }
