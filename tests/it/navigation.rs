@@ -152,7 +152,7 @@ fn definitions_follow_imports_and_types(server: &Server, old_commit: &str) {
     }
     let old = get(&format!("main.go&line=11&name=Total&rev={old_commit}"));
     assert_eq!(places(&old)[0], "shop:cart/cart.go:8:16 sure");
-    assert_eq!(old.json()["skipped"][0]["reason"], "revisionNotIndexed");
+    assert_eq!(old.json()["results"][0]["commit"], old_commit);
 }
 
 fn references_are_grouped(server: &Server) {

@@ -15,6 +15,7 @@ mod previews;
 mod proxy;
 mod reader;
 mod results;
+mod revisions;
 mod sign_in;
 mod start;
 

@@ -119,8 +119,9 @@ async fn answer(call: Call, lookup: Lookup) -> Result<Json<Navigation>, Problem>
     let mut file = FileId { root: HOME, path: position.path.trim_matches('/').into() };
     let revision = position.rev.clone().unwrap_or_default();
     let own = workspace::read(&navigator, &api, repository.id, &file.path, &revision).await;
+    let reads_history = navigator.state.config.history_max_commits > 0;
     let (home, source, read) = match own {
-        Ok((source, read)) => (home(repository, &read), source, read),
+        Ok((source, read)) => (home(repository, &read, reads_history), source, read),
         Err(failure) => {
             let path = file.path.as_bytes().to_vec();
             let at = Located { repository: repository.name.clone(), revision, path };
@@ -172,14 +173,19 @@ fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> 
     Ok(Page { cursor: cursor.transpose()?, files, bytes })
 }
 
-/// Returns the indexed revision to search: the requested revision if it is indexed, and otherwise the default branch.
-fn home(repository: CheckedRepository, (revision, commit): &(String, String)) -> Root {
+/// Returns the revision to search. The default branch stands in for one that is not indexed only if the server does not
+/// search the history.
+fn home(
+    repository: CheckedRepository,
+    (revision, commit): &(String, String),
+    reads_history: bool,
+) -> Root {
     let indexed = &repository.revisions;
     let named = |name: &String| indexed.iter().find(|one| one.name == *name);
-    let searched = named(revision)
-        .or_else(|| indexed.iter().find(|one| one.commit == *commit))
-        .or_else(|| named(repository.default_branch.as_ref()?))
-        .or(indexed.first());
+    let mut searched = named(revision).or_else(|| indexed.iter().find(|one| one.commit == *commit));
+    if searched.is_none() && !reads_history {
+        searched = repository.default_branch.as_ref().and_then(named).or(indexed.first());
+    }
     let (revision, commit) = match searched {
         Some(other) if other.name != *revision => (other.name.clone(), other.commit.clone()),
         _ => (revision.clone(), commit.clone()),

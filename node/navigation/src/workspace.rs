@@ -254,7 +254,10 @@ impl Workspace {
 
     pub(crate) fn within(&self, root: u32) -> Vec<Node> {
         let root = self.root(root);
-        vec![repository(&root.repository.name), revision(&root.revision)]
+        let is_indexed = root.repository.revisions.iter().any(|one| one.name == root.revision);
+        // A name such as `main~3` may move between the searches of a lookup.
+        let searched = if is_indexed { &root.revision } else { &root.commit };
+        vec![repository(&root.repository.name), revision(searched)]
     }
 
     /// Returns the scopes for all repositories except this root and [`HOME`]: first the submodules of [`HOME`] at their

@@ -209,7 +209,7 @@ impl Breadcrumbs {
         Self {
             repository: name.clone(),
             filters: scope::filters(repository, revision),
-            link: links::repository(name),
+            link: scope::root_link(repository, revision),
             above,
             name: parts.last().map(|part| shown(part)).unwrap_or_default(),
             revision: if revision.is_empty() { default } else { short.to_owned() },
@@ -346,7 +346,7 @@ async fn file(
         (owner.clone(), links::search(all.with_filter(&Qualifier::owned_by(owner)).text()))
     };
     let owners = file.owners.iter().map(files_of).collect();
-    let scope = Scope::new(&repository, revision);
+    let scope = Scope::searchable(visitor, &repository, revision);
     let searched = scope.query();
     let beside = async {
         if repository.any_archive().is_some() {

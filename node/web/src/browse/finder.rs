@@ -54,7 +54,7 @@ pub(super) async fn get(
     wanted: &FileParameters,
 ) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
-    let scope = Scope::new(&repository, &wanted.rev);
+    let scope = Scope::searchable(visitor, &repository, &wanted.rev);
     let skipped = wanted.q.chars().count().saturating_sub(MAX_TYPED);
     let typed: String = wanted.q.chars().skip(skipped).collect();
     let place = FilePlace::find(&typed);

@@ -79,7 +79,7 @@ pub(super) async fn get(
         panel.notes.push(format!("Type one name of at most {MAX_NAME} bytes."));
         return tool(visitor, &repository, wanted, title, &panel);
     }
-    let scope = &Scope::new(&repository, &wanted.rev);
+    let scope = &Scope::searchable(visitor, &repository, &wanted.rev);
     let origin = Origin {
         repository: &repository.name,
         revision: &wanted.rev,

@@ -10,33 +10,42 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_web_render::folders;
 use aeterna_query::{Qualifier, Query, all_of};
 
+use crate::links;
 use crate::visitor::Visitor;
 
 const SHORTEST_COMMIT: usize = 7;
 
-/// The indexed revision that is searched for a page.
+/// The revision that is searched for a page.
 pub(super) struct Scope {
     pub repository: String,
-    /// The name of the branch or tag.
+    /// The name of an indexed branch or tag, or else the revision as the page's URL has it.
     pub revision: String,
-    /// Whether the default branch is searched because the requested commit is not indexed.
+    /// Whether the default branch is searched instead, because this server searches only indexed revisions.
     pub is_substitute: bool,
 }
 
 impl Scope {
     /// `revision` is a name, a commit, or empty for the default branch.
     pub(super) fn new(repository: &Repository, revision: &str) -> Self {
-        let mut indexed = repository.revisions.iter();
-        let is_commit = revision.len() >= SHORTEST_COMMIT;
-        let named = indexed.clone().find(|one| one.name == revision);
-        let found =
-            named.or_else(|| indexed.find(|one| is_commit && one.commit.starts_with(revision)));
-        let searched = found.or(repository.revisions.first());
+        let name = match indexed(repository, revision) {
+            Some(indexed) => indexed,
+            None if revision.is_empty() => "HEAD",
+            None => revision,
+        };
         Self {
             repository: repository.name.clone(),
-            revision: searched.map_or("HEAD", |one| one.name.as_str()).to_owned(),
-            is_substitute: found.is_none() && !revision.is_empty(),
+            revision: name.to_owned(),
+            is_substitute: false,
         }
+    }
+
+    /// Like [`Self::new`], for a revision that this server can search.
+    pub(super) fn searchable(visitor: &Visitor, repository: &Repository, revision: &str) -> Self {
+        let reads_history = visitor.state.config.history_max_commits > 0;
+        if reads_history || revision.is_empty() || indexed(repository, revision).is_some() {
+            return Self::new(repository, revision);
+        }
+        Self { is_substitute: true, ..Self::new(repository, "") }
     }
 
     /// Returns the query for all files of the revision.
@@ -46,13 +55,33 @@ impl Scope {
     }
 }
 
+/// Returns the name of the indexed branch or tag that a revision stands for.
+fn indexed<'r>(repository: &'r Repository, revision: &str) -> Option<&'r str> {
+    let all = &repository.revisions;
+    if revision.is_empty() {
+        return all.first().map(|one| one.name.as_str());
+    }
+    let is_commit = revision.len() >= SHORTEST_COMMIT;
+    let named = all.iter().find(|one| one.name == revision);
+    let found =
+        named.or_else(|| all.iter().find(|one| is_commit && one.commit.starts_with(revision)));
+    found.map(|one| one.name.as_str())
+}
+
 /// Prints the filters with which a search stays in the repository and the revision of a page.
 pub(super) fn filters(repository: &Repository, revision: &str) -> String {
-    let scope = Scope::new(repository, revision);
-    let name = if scope.is_substitute { revision } else { &scope.revision };
+    let name = Scope::new(repository, revision).revision;
     let is_default = name == "HEAD" || name == Scope::new(repository, "").revision;
-    let revision = (!is_default).then(|| Qualifier::Revision.with(name));
+    let revision = (!is_default).then(|| Qualifier::Revision.with(&name));
     all_of([Qualifier::Repository.with(&repository.name), revision.unwrap_or_default()])
+}
+
+/// Links to the top of a repository at a revision. The overview shows only the default branch.
+pub(super) fn root_link(repository: &Repository, revision: &str) -> String {
+    if revision.is_empty() || repository.default_branch.as_deref() == Some(revision) {
+        return links::repository(&repository.name);
+    }
+    links::path("tree", &repository.name, b"", revision)
 }
 
 /// Prints the filter for the files below a folder; empty for the root.

@@ -1,0 +1,101 @@
+//! Tests of reading a repository at a tag or an old commit.
+
+use std::collections::BTreeSet;
+
+use super::{assert_has, page};
+use crate::harness::{Git, Reply, Server, ServerOptions, escape};
+
+const SHOP: &str = "/r/owner/shop";
+const CART: &[u8] = b"from price import total\n\ndef checkout():\n    return total(1)\n";
+
+/// Returns a repository whose default branch has moved or deleted most files of the tag `v1`.
+fn shop() -> Git {
+    let git = Git::with_files(
+        "shop",
+        &[
+            ("README.md", b"The [cart](cart.py) has a [guide](docs/guide.md).\n"),
+            ("cart.py", CART),
+            ("price.py", b"def total(net):\n    return net\n"),
+            ("docs/guide.md", b"Back to the [start](../README.md).\n"),
+            ("legacy.txt", b"obsolete\n"),
+        ],
+    );
+    git.git(&["tag", "-a", "-m", "The first release", "v1"]);
+    git.git(&["mv", "price.py", "tax.py"]);
+    git.git(&["mv", "docs", "manual"]);
+    git.git(&["rm", "-q", "legacy.txt"]);
+    git.write("cart.py", b"def checkout():\n    return 0\n");
+    git.commit("Tidy <up>");
+    git
+}
+
+#[track_caller]
+fn shown(server: &Server, target: &str) -> Reply {
+    let reply = page(server.address, &format!("{SHOP}/-/{target}"));
+    assert_eq!(reply.status, 200, "{target}: {}", reply.text());
+    reply
+}
+
+/// Returns the links to pages of the repository, except for those of the menu of revisions.
+fn links(text: &str) -> Vec<String> {
+    let text = match text.split_once("<div id=\"branches\"") {
+        Some((before, menu)) => [before, menu.split_once("</form>").unwrap().1].concat(),
+        None => text.to_owned(),
+    };
+    let all = text.split("<a href=\"").skip(1).map(|rest| rest.replace("&#38;", "&"));
+    let all = all.map(|rest| rest.split(['"', '#']).next().unwrap().to_owned());
+    all.filter(|link| link.starts_with(SHOP)).collect()
+}
+
+#[test]
+fn all_links_stay_at_a_tag_or_commit() {
+    let (git, server) = (shop(), Server::start());
+    server.add_whole(&git.url());
+    let commit = git.git(&["rev-parse", "v1^{commit}"]).trim().to_owned();
+    let starts = [
+        "tree/?rev=v1",
+        "find/?rev=v1&q=py",
+        "name/cart.py?rev=v1&q=total",
+        "name/cart.py?rev=v1&q=total&line=4&column=12",
+    ];
+    let mut waiting = Vec::from(starts.map(|start| format!("{SHOP}/-/{start}")));
+    let mut seen = BTreeSet::new();
+    while let Some(target) = waiting.pop() {
+        let is_commit = target.contains("/-/commit") || target.contains("/-/last-change/");
+        if is_commit || !seen.insert(target.clone()) {
+            continue;
+        }
+        let reply = page(server.address, &target);
+        assert_eq!(reply.status, 200, "{target}: {}", reply.text());
+        assert!(!reply.text().contains("Not searched"), "{target}");
+        assert!(!reply.text().contains("is not indexed"), "{target}");
+        for link in links(&reply.text()) {
+            let revision = link.split(['?', '&']).find_map(|part| part.strip_prefix("rev="));
+            let stays = revision == Some("v1") || revision == Some(commit.as_str());
+            assert!(stays || link.ends_with(&commit), "{target} links to {link}");
+            waiting.push(link);
+        }
+    }
+    for kind in ["file", "blame", "history", "raw"] {
+        assert!(seen.contains(&format!("{SHOP}/-/{kind}/price.py?rev=v1")), "{seen:#?}");
+    }
+
+    for start in &starts[1..] {
+        assert_has(&shown(&server, start), &["/file/price.py?rev=v1"]);
+    }
+    let results =
+        page(server.address, &format!("/search?q={}", escape("repo:owner/shop rev:v1 total")));
+    let text = results.text().replace("&#38;", "&");
+    let result = text.split(['"', '#']).find(|link| link.contains("/-/file/cart.py")).unwrap();
+    assert_has(&page(server.address, result), &[">2 matches<"]);
+}
+
+#[test]
+fn the_default_branch_stands_in_if_the_history_is_not_searched() {
+    let git = shop();
+    let server = Server::start_with(&ServerOptions::set(&["history.max_commits=0"]));
+    server.add(&git.url());
+    let found = shown(&server, "find/?rev=v1&q=py");
+    assert_has(&found, &["these are the files of main", "/file/tax.py?rev=main"]);
+    assert_has(&shown(&server, "file/cart.py?rev=v1&q=total"), &["Not searched"]);
+}
