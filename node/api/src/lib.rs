@@ -75,6 +75,7 @@ pub mod saved;
 pub mod search;
 pub mod similar;
 pub mod summary;
+pub mod tag_list;
 pub mod usage;
 pub mod visitors;
 pub mod worth;

@@ -71,6 +71,7 @@ mod scip_parts;
 mod src_upload;
 pub mod starting;
 mod submodules;
+mod tag_list;
 mod tokens;
 
 use std::sync::Arc;
@@ -129,6 +130,7 @@ fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
         .routes(routes!(repos::not_indexed))
         .routes(routes!(files::file))
         .routes(routes!(files::tree))
+        .routes(routes!(tag_list::list))
         .routes(routes!(submodules::submodules))
         .routes(routes!(history::history))
         .routes(routes!(history::blame))

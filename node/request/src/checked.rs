@@ -107,6 +107,7 @@ impl CheckedRepository {
         fn not_indexed(after: Option<Vec<u8>>, limit: usize) -> Vec<NotIndexed>;
         fn excluded_files(after: Option<Vec<u8>>, limit: usize) -> Vec<ExcludedFile>;
         fn changes_not_indexed(after: Option<Vec<u8>>, limit: usize) -> Vec<OmittedChange>;
+        fn tag_list(part: String, limit: usize) -> Vec<aeterna_repo::git::ListedTag>;
         fn owners(path: Vec<u8>) -> Vec<String>;
         fn file(revision: Option<&str>, path: &[u8]) -> FileContent;
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;

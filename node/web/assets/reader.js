@@ -113,7 +113,7 @@ for (const form of $$('.picker')) {
   form.closest('[popover]')?.addEventListener('beforetoggle', (event) => {
     if (event.newState !== 'open') return;
     field.select();
-    if (!$('a', choices)) refresh();
+    if (!$('a', choices) || $('[data-partial]', choices)) refresh();
   });
   choose(0);
 }

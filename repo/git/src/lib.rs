@@ -48,6 +48,7 @@ pub use imports::import::{Document, DocumentText};
 pub use store::mirror::Mirror;
 pub use store::objects::{ObjectDb, ObjectReader};
 pub use store::refs::{RefSnapshot, SelectedRevision, check_glob};
+pub use store::tag_list::{ListedTag, list_tags};
 pub use trees::encodings::{DeclaredEncodings, DiffEncodings};
 pub use trees::patch::{Patch, PatchHunk};
 pub use trees::source::MirrorSource;

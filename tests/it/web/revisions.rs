@@ -99,3 +99,32 @@ fn the_default_branch_stands_in_if_the_history_is_not_searched() {
     assert_has(&found, &["these are the files of main", "/file/tax.py?rev=main"]);
     assert_has(&shown(&server, "file/cart.py?rev=v1&q=total"), &["Not searched"]);
 }
+
+#[test]
+fn the_menu_offers_the_tags_that_can_be_read() {
+    let (git, server) = (shop(), Server::start());
+    for name in ["v2", "v2.1", "v3"] {
+        git.git(&["tag", name]);
+    }
+    git.git(&["checkout", "-q", "-b", "private"]);
+    git.commit("private");
+    git.git(&["tag", "v4"]);
+    git.git(&["checkout", "-q", "main"]);
+    git.git(&["tag", "main", "v1^{commit}"]);
+    server.add_whole(&git.url());
+    let tags = |parameters: &str| {
+        let list = server.get(&format!("/api/v1/repos/owner%2Fshop/tags?{parameters}")).json();
+        let names = list["tags"].as_array().unwrap().iter();
+        let names = Vec::from_iter(names.map(|tag| tag["name"].as_str().unwrap()));
+        format!("{} {}", names.join(" "), list["hasMore"])
+    };
+    assert_eq!(tags("limit=5"), "v3 v2.1 v2 v1 tags/main false");
+    assert_eq!(tags("limit=2"), "v3 v2.1 true");
+    assert_eq!(tags("name=V2"), "v2.1 v2 false");
+    assert_eq!(tags("name=v2&limit=1"), "v2 true");
+
+    let menu = shown(&server, "branches/cart.py?page=blame&part=list&rev=v1");
+    assert_has(&menu, &["/blame/cart.py?rev=v3\"", "/blame/cart.py?rev=v1\" aria-current"]);
+    assert_eq!(menu.text().matches("<li>").count(), 6);
+    assert_has(&shown(&server, "file/cart.py?rev=tags%2Fmain"), &["price"]);
+}

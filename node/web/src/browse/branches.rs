@@ -1,23 +1,27 @@
-//! The menu of a repository's indexed branches and tags.
+//! The menu of a repository's branches and tags. A page comes with the indexed ones; the other tags are read from the
+//! mirror when the menu is used.
 
 use aeterna_node_api::repos::Repository;
+use aeterna_node_api::tag_list::TagList;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 
 use super::files::{FileParameters, tool};
+use super::location::Location;
 use crate::code::plain;
 use crate::visitor::Visitor;
 use crate::{filters, links};
 
-/// Maximum number of listed branches and tags. Visitors reach the rest by typing a filter.
+/// Maximum number of listed indexed revisions, and of other tags. Visitors reach the rest by typing a filter.
 const MAX_LISTED: usize = 50;
 
 struct Branch {
     name: String,
     link: String,
     is_current: bool,
-    is_default: bool,
+    /// The word `default`, or the day of a tag's commit.
+    remark: Option<String>,
 }
 
 /// The branches that match a filter, each with a link to the current page on that branch.
@@ -30,7 +34,11 @@ pub(crate) struct Branches {
     revision: String,
     filter: String,
     listed: Vec<Branch>,
-    unlisted: usize,
+    has_more: bool,
+    /// Whether the tags that are not indexed were requested.
+    has_tags: bool,
+    /// Why these tags are missing.
+    failure: Option<String>,
 }
 
 impl Branches {
@@ -52,7 +60,7 @@ impl Branches {
             name: (*one).to_owned(),
             link: links::path(kind, name, path, one),
             is_current: *one == current,
-            is_default: *one == default,
+            remark: (*one == default).then(|| "default".to_owned()),
         });
         Self {
             action: links::path("branches", name, path, ""),
@@ -60,9 +68,39 @@ impl Branches {
             revision: plain(revision).into_owned(),
             filter: filter.to_owned(),
             listed: listed.collect(),
-            unlisted: found.len().saturating_sub(MAX_LISTED),
+            has_more: found.len() > MAX_LISTED,
+            has_tags: false,
+            failure: None,
         }
     }
+
+    fn add_tags(&mut self, found: TagList, at: &Location) {
+        self.has_more |= found.has_more;
+        for tag in found.tags {
+            if self.listed.iter().any(|known| known.name == tag.name) {
+                continue;
+            }
+            self.listed.push(Branch {
+                link: links::path(&self.kind, &at.repository, &at.path, &tag.name),
+                is_current: tag.name == at.revision,
+                remark: tag.committed_at.split_once('T').map(|(day, _)| day.to_owned()),
+                name: tag.name,
+            });
+        }
+        let typed = self.filter.trim();
+        self.listed.sort_by_key(|one| one.name != typed);
+    }
+}
+
+/// Returns the tags that match a filter, or the reason why they cannot be listed.
+async fn tags(visitor: &Visitor, repository: &Repository, filter: &str) -> Result<TagList, String> {
+    // Opening a menu does not start a restore.
+    if repository.any_archive().is_some() {
+        return Err("the history is archived".to_owned());
+    }
+    let route = format!("/tags?limit={MAX_LISTED}&name={}", links::value(filter.trim()));
+    let found = visitor.get::<TagList>(&links::api(&repository.name, &route)).await;
+    found.map_err(|problem| problem.detail().to_owned())
 }
 
 pub(super) async fn get(
@@ -74,6 +112,11 @@ pub(super) async fn get(
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let is_kind = !wanted.page.is_empty() && wanted.page.bytes().all(|b| b.is_ascii_lowercase());
     let kind = if is_kind { wanted.page.as_str() } else { "tree" };
-    let list = Branches::new(&repository, kind, path, &wanted.rev, &wanted.q);
+    let mut list = Branches::new(&repository, kind, path, &wanted.rev, &wanted.q);
+    list.has_tags = true;
+    match tags(visitor, &repository, &wanted.q).await {
+        Ok(found) => list.add_tags(found, &Location::new(&repository.name, path, &wanted.rev)),
+        Err(reason) => list.failure = Some(reason),
+    }
     tool(visitor, &repository, wanted, "Branches and tags", &list)
 }

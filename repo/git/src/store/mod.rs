@@ -10,6 +10,7 @@ pub(crate) mod pushed;
 pub(crate) mod refs;
 mod repack;
 mod small_bundle;
+pub(crate) mod tag_list;
 pub(crate) mod tips;
 mod unreachable;
 mod verify;

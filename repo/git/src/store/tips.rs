@@ -93,7 +93,7 @@ pub fn committed_at(reader: &mut ObjectReader<'_>, id: ObjectId) -> Option<i64> 
     read_tip(reader, id).map(|tip| tip.seconds)
 }
 
-fn read_tip(reader: &mut ObjectReader<'_>, mut id: ObjectId) -> Option<Tip> {
+pub(crate) fn read_tip(reader: &mut ObjectReader<'_>, mut id: ObjectId) -> Option<Tip> {
     let mut bytes = Vec::new();
     for _ in 0..MAX_TAG_DEPTH {
         match reader.read(&id, MAX_COMMIT, &mut bytes).ok()? {

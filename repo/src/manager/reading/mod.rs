@@ -9,4 +9,5 @@ pub(super) mod pushes;
 mod revisions;
 pub(super) mod scip;
 pub(super) mod submodules;
+mod tag_list;
 mod unindexed_files;

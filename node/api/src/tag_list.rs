@@ -1,0 +1,35 @@
+//! The tags of a repository.
+
+use aeterna_repo::git::ListedTag;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::history::commit_time;
+
+/// A tag in the history of the indexed branches and tags.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TagEntry {
+    /// The tag as a value of `rev`. It begins with `tags/` if an indexed branch at another commit has the same name.
+    pub name: String,
+    /// Full id of the tag's commit.
+    pub commit: String,
+    /// Git's committer date of that commit.
+    pub committed_at: String,
+}
+
+impl From<ListedTag> for TagEntry {
+    fn from(ListedTag { name, commit, seconds }: ListedTag) -> Self {
+        Self { name, commit: commit.to_string(), committed_at: commit_time(seconds) }
+    }
+}
+
+/// Tags of a repository.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TagList {
+    /// The tag with exactly the requested name, and then the others by their commits, the newest first.
+    pub tags: Vec<TagEntry>,
+    /// Whether further tags match.
+    pub has_more: bool,
+}
