@@ -63,6 +63,7 @@ pub mod operations;
 mod parts;
 mod policies;
 mod reads;
+mod removal;
 mod repos;
 mod requests;
 mod saved;
@@ -130,6 +131,7 @@ fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
         .routes(routes!(repos::not_indexed))
         .routes(routes!(files::file))
         .routes(routes!(files::tree))
+        .routes(routes!(removal::find))
         .routes(routes!(tag_list::list))
         .routes(routes!(submodules::submodules))
         .routes(routes!(history::history))

@@ -52,6 +52,7 @@ mod positions;
 mod query;
 mod question;
 mod references;
+mod removed;
 mod results;
 mod rows;
 mod search;

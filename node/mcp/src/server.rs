@@ -30,6 +30,7 @@ use super::outline::outline;
 use super::positions;
 use super::query::{selects_files, tool_query};
 use super::references::references;
+use super::removed::removal;
 use super::results::Content;
 use super::rows::Context;
 use super::search::{list, search};
@@ -236,6 +237,12 @@ impl<A: Api> Tools<A> {
             }
             same => (failure, same),
         };
+        if is_of_path(&failure)
+            && let Some(missing) = &meant
+            && let Some(clause) = removal(&self.api, missing).await
+        {
+            return Err(Failure(format!("{failure}; {clause}")));
+        }
         let (problem, repository, path) = match meant {
             Some(meant) if is_of_path(&failure) => (failure.0, Some(meant.repository), meant.path),
             None if is_of_repository(&failure) => {

@@ -92,6 +92,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos/{id}/events", Requirement::For(Action::SearchRepository)),
     ("GET", "/api/v1/repos/{id}/file", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/tree", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/removal", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/tags", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/submodules", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/history", Requirement::For(Action::ReadRepository)),

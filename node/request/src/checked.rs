@@ -108,6 +108,7 @@ impl CheckedRepository {
         fn excluded_files(after: Option<Vec<u8>>, limit: usize) -> Vec<ExcludedFile>;
         fn changes_not_indexed(after: Option<Vec<u8>>, limit: usize) -> Vec<OmittedChange>;
         fn tag_list(part: String, limit: usize) -> Vec<aeterna_repo::git::ListedTag>;
+        fn removal(revision: Option<&str>, path: &[u8]) -> aeterna_repo::git::RemovalSearch;
         fn owners(path: Vec<u8>) -> Vec<String>;
         fn file(revision: Option<&str>, path: &[u8]) -> FileContent;
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;

@@ -40,6 +40,7 @@ pub use commits::commit::{CommitDetails, CommitSummary};
 pub use commits::commit_log::{CommitLog, Divergence};
 pub use commits::file_log::{FileLog, PathCommit, file_log};
 pub use commits::history::{File, LastChanges, LastChangesQuery, last_changes};
+pub use commits::removal::{Removal, RemovalSearch, find_removal};
 pub use fetching::fetch::{FetchContext, Fetched, MirrorPaths, fetch};
 pub use fetching::login::Remote;
 pub use fetching::own_files::OwnFiles;

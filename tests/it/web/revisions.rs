@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::json;
+
 use super::{assert_has, page};
 use crate::harness::{Git, Reply, Server, ServerOptions, escape};
+use crate::mcp::Agent;
 
 const SHOP: &str = "/r/owner/shop";
 const CART: &[u8] = b"from price import total\n\ndef checkout():\n    return total(1)\n";
@@ -127,4 +130,36 @@ fn the_menu_offers_the_tags_that_can_be_read() {
     assert_has(&menu, &["/blame/cart.py?rev=v3\"", "/blame/cart.py?rev=v1\" aria-current"]);
     assert_eq!(menu.text().matches("<li>").count(), 6);
     assert_has(&shown(&server, "file/cart.py?rev=tags%2Fmain"), &["price"]);
+}
+
+#[test]
+fn a_removed_path_leads_to_its_commit() {
+    let (git, server) = (shop(), Server::start());
+    let [before, commit] =
+        ["HEAD~1", "HEAD"].map(|one| git.git(&["rev-parse", one]).trim().to_owned());
+    git.commit("later");
+    git.git(&["tag", "v2"]);
+    server.add_whole(&git.url());
+    for (target, last_version, outcome) in [
+        ("file/legacy.txt", "file/legacy.txt", "<h2>Deleted<"),
+        ("file/price.py?rev=v2", "file/price.py", "/file/tax.py?rev=v2\""),
+        ("blame/price.py", "file/price.py", "/blame/tax.py\""),
+        ("history/docs/guide.md", "file/docs/guide.md", "/history/manual/guide.md\""),
+        ("tree/docs", "tree/docs", "/tree/manual\""),
+    ] {
+        let reply = page(server.address, &format!("{SHOP}/-/{target}"));
+        assert_eq!(reply.status, 404, "{target}");
+        let last_version = format!("/-/{last_version}?rev={before}\"");
+        let link = format!("/-/commit/{commit}\"");
+        assert_has(&reply, &[&link, "Tidy &lt;up&gt;", &last_version, outcome]);
+    }
+    for path in ["cart.py", "never.txt", "tax.py&rev=v1"] {
+        let answer = server.get(&format!("/api/v1/repos/owner%2Fshop/removal?path={path}"));
+        assert_eq!(answer.json(), json!({"complete": true}), "{path}");
+    }
+    assert_has(&page(server.address, &format!("{SHOP}/-/file/never.txt")), &["does not exist"]);
+
+    let agent = Agent::over_http(&server, None);
+    let error = agent.call("read", &json!({"file": "owner/shop:price.py"})).unwrap_err();
+    assert!(error.contains("moved it to tax.py") && error.contains(&before[..10]), "{error}");
 }

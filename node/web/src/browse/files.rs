@@ -27,7 +27,7 @@ use super::matches::{self, Matches};
 use super::preview::{self, Preview, Readme, View};
 use super::scope::{self, Scope};
 use super::upstream::{Site, Upstream};
-use super::{names, pull_requests, submodules, tree};
+use super::{names, pull_requests, removed, submodules, tree};
 use crate::admin::repositories::{events, not_indexed, nothing, overview, removal};
 use crate::code::{Code, Mark, file as code_of_file, plain};
 use crate::draft::Draft;
@@ -93,12 +93,21 @@ pub(crate) async fn get(
         }
         _ => Err(nothing()),
     };
-    match answer {
+    let answer = match answer {
         Err(failure)
             if wanted.part.is_empty() && matches!(&*part, "tree" | "file" | "blame" | "raw") =>
         {
             let at = Located { repository: name, revision: wanted.rev, path };
             submodules::redirect(&visitor, &part, at, failure).await
+        }
+        answer => answer,
+    };
+    match answer {
+        Err(failure)
+            if wanted.part.is_empty()
+                && matches!(&*part, "tree" | "file" | "blame" | "history") =>
+        {
+            removed::explain(&visitor, &part, &at, failure).await
         }
         answer => answer,
     }

@@ -11,3 +11,4 @@ pub(crate) mod file_log;
 pub(crate) mod history;
 pub(crate) mod ignored_commits;
 pub(crate) mod lineage;
+pub(crate) mod removal;
