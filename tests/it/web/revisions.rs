@@ -89,7 +89,8 @@ fn all_links_stay_at_a_tag_or_commit() {
     let results =
         page(server.address, &format!("/search?q={}", escape("repo:owner/shop rev:v1 total")));
     let text = results.text().replace("&#38;", "&");
-    let result = text.split(['"', '#']).find(|link| link.contains("/-/file/cart.py")).unwrap();
+    let cart = format!("{SHOP}/-/file/cart.py");
+    let result = text.split(['"', '#']).find(|link| link.starts_with(&cart)).unwrap();
     assert_has(&page(server.address, result), &[">2 matches<"]);
 }
 

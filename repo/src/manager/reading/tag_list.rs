@@ -47,7 +47,8 @@ fn readable_tags(
     tags.truncate(limit);
     for tag in &mut tags {
         let namesake = indexed(revisions.repository, &tag.name);
-        if namesake.is_some_and(|revision| revision.commit != tag.commit.to_string()) {
+        let commit = tag.commit.to_string();
+        if namesake.is_some_and(|revision| revision.commit != commit) {
             tag.name.insert_str(0, "tags/");
         }
     }
