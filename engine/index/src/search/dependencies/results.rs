@@ -35,6 +35,7 @@ impl Running<'_> {
                 && let Some(narrowed) = self.describe_in(verified, &has_entries)?
             {
                 (result.commit, result.branches) = (narrowed.commit, narrowed.branches);
+                result.other_revision = narrowed.other_revision;
                 result.indexed_at = narrowed.indexed_at;
             }
             let shown = own.iter().take(self.matches_of_result());

@@ -29,6 +29,9 @@ pub struct Finding {
     /// If [versions are folded](crate::search::SearchRequest::folds_versions): the revisions with another content at this
     /// path, newest first. Their texts were not read, but those that the index rules out are left out.
     pub other_versions: Vec<String>,
+    /// The branch, tag or abbreviated commit that names a file, unless the default branch has this version of it. For a
+    /// file of a [`submodule`](Self::submodule), it is a revision of the parent.
+    pub other_revision: Option<String>,
     /// File path; empty for a repository and a commit. A [`ticket`](Self::ticket) has one such as `issues/7`.
     pub path: Vec<u8>,
     /// Matched byte ranges of the path.
@@ -74,6 +77,7 @@ impl Finding {
             commit: String::new(),
             branches: Vec::new(),
             other_versions: Vec::new(),
+            other_revision: None,
             path: Vec::new(),
             path_ranges: Vec::new(),
             content: None,
@@ -104,6 +108,7 @@ impl Finding {
         };
         self.path = path.into_bytes();
         self.path_ranges.clear();
+        self.other_revision = None;
         self.ticket = Some(Box::new(ticket));
     }
 }

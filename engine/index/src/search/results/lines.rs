@@ -1,7 +1,7 @@
 //! Lists the matching lines of a file as grep does, straight from its units.
 //!
-//! This is a shortcut for the common case. A file that needs more, such as decoding or the cutting of a long line, gets
-//! a result with chunks instead.
+//! This is a shortcut for the common case. A file that needs more, such as decoding, the cutting of a long line or the
+//! name of its revision, gets a result with chunks instead.
 
 use aeterna_query::About;
 use memchr::{memchr, memrchr};
@@ -39,6 +39,9 @@ impl Running<'_> {
         };
         let most = verifier.keep_hits.min(self.request.limits.ranges_per_document) as u64;
         if !self.wants_only_lines() || !(1..=most).contains(&verified.count) {
+            return Ok(None);
+        }
+        if self.other_revision(verified, &|_| true).is_some() {
             return Ok(None);
         }
         let Verified { segment, document, count, .. } = *verified;

@@ -10,6 +10,7 @@ pub(super) mod lines;
 pub(super) mod reach;
 pub(super) mod repositories;
 pub(super) mod response;
+mod revision;
 pub(super) mod serializer;
 pub(super) mod summary;
 pub(super) mod unit_cache;

@@ -32,7 +32,7 @@ use crate::shard::Snapshot;
 use crate::sort::SharedSort;
 
 /// Number of digits of a commit id that is listed among the branches of a result.
-const ABBREVIATED_COMMIT: usize = 12;
+pub(crate) const ABBREVIATED_COMMIT: usize = 12;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Running<'a> {
@@ -295,6 +295,7 @@ impl<'a> Running<'a> {
         Ok(Some(Finding {
             commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
             branches,
+            other_revision: self.other_revision(verified, keep),
             path: segment.view.path(verified.document).to_vec(),
             // A question finds its words in the submodule's own paths.
             path_ranges: match mount.filter(|_| self.query.question.is_none()) {

@@ -127,6 +127,11 @@ impl Parent {
         }
     }
 
+    /// Returns the revision that is read if none is named.
+    pub(crate) fn default_revision(&self) -> &RevisionName {
+        self.info.default_branch.as_ref().unwrap_or(&self.head.0)
+    }
+
     fn passes(&self, filter: &CompiledFilter, revision: Option<&str>) -> Option<bool> {
         filter.passes(&self.info, &self.texts, revision)
     }
