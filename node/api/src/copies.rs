@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::report::total;
+use crate::revision_names::at_revision;
 use crate::search::Count;
 
 /// The value of the header `Prefer` that asks for folded copies.
@@ -33,8 +34,18 @@ pub struct CopiedFile {
     pub path: String,
     /// The first branch or tag that has the file.
     pub revision: String,
+    /// The branch, tag or commit that names the file, if the default branch lacks it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_revision: Option<String>,
     /// 1-based line of the first match.
     pub line: u32,
+}
+
+impl CopiedFile {
+    /// Returns `owner/name:path`, or `owner/name@revision:path` outside the default branch.
+    pub fn name(&self) -> String {
+        format!("{}:{}", at_revision(&self.repository, self.other_revision.as_deref()), self.path)
+    }
 }
 
 impl Copies {

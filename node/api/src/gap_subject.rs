@@ -21,6 +21,9 @@ pub struct GapSubject {
     /// Abbreviated id of a commit of the repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+    /// The branch, tag or commit of a file that the default branch lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_revision: Option<String>,
     /// Path of a file or submodule in the repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,

@@ -72,6 +72,7 @@ pub mod repos;
 pub mod requests;
 pub mod result;
 mod result_names;
+pub mod revision_names;
 pub mod saved;
 pub mod search;
 pub mod similar;

@@ -16,6 +16,7 @@ pub const MAX_LINES_PAGE: u64 = 10_000;
 pub const FILE_ORDER: &str = "order=files";
 
 /// Kind of a frame with the matching lines of a file: its repository, NUL, its path, NUL, and [`FileLines::text`].
+/// It has no revision, so a file that the default branch lacks comes as a [`RESULT`].
 pub const FILE: u8 = b'F';
 /// Kind of a frame with a [`SearchResult`](super::search::SearchResult) as JSON.
 pub const RESULT: u8 = b'R';

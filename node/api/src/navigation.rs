@@ -7,6 +7,7 @@ use aeterna_syntax::navigation as syntax;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::revision_names::{at_revision, split_revision};
 use super::search::{LISTED_ITEMS, MissingRepositories, Relation, SearchAnswer, Skipped};
 use super::time_of;
 
@@ -41,12 +42,18 @@ pub struct PositionParameters {
 }
 
 impl PositionParameters {
-    /// Parses `owner/name:path:line`.
+    /// Parses `owner/name:path:line` or `owner/name@revision:path:line`.
     pub fn of_line(text: &str) -> Option<Self> {
         let (repo, rest) = text.split_once(':')?;
         let (path, line) = rest.rsplit_once(':')?;
-        let (repo, path) = (repo.to_owned(), path.to_owned());
-        Some(Self { repo, path, line: line.parse().ok()?, ..Self::default() })
+        let (repo, rev) = split_revision(repo);
+        Some(Self {
+            repo: repo.to_owned(),
+            rev: rev.map(str::to_owned),
+            path: path.to_owned(),
+            line: line.parse().ok()?,
+            ..Self::default()
+        })
     }
 
     pub fn encoded(&self) -> String {
@@ -200,6 +207,9 @@ pub struct Place {
     pub repository: String,
     /// The branch, tag or commit that was read.
     pub revision: String,
+    /// The revision, with a commit id abbreviated, unless the place is known to be on the default branch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_revision: Option<String>,
     /// Commit of the revision.
     pub commit: String,
     /// Path from the repository's root.
@@ -231,6 +241,11 @@ pub struct Place {
 }
 
 impl Place {
+    /// Returns `owner/name:path`, or `owner/name@revision:path` outside the default branch.
+    pub fn file_name(&self) -> String {
+        format!("{}:{}", at_revision(&self.repository, self.other_revision.as_deref()), self.path)
+    }
+
     pub fn is_in_file_of(&self, other: &Self) -> bool {
         self.repository == other.repository && self.path == other.path
     }

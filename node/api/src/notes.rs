@@ -11,6 +11,7 @@ use aeterna_index::search::{self as engine, GapCause, GapItem, OmittedKind};
 use aeterna_query::AlertCode;
 
 use crate::indexing::grouped;
+use crate::revision_names::at_revision;
 use crate::search::{GapSubject, MissingRepositories, Relation, SearchNotice, Skipped};
 
 /// Number of notes above the results.
@@ -155,10 +156,16 @@ fn of_flag(subject: &GapSubject) -> Vec<Phrase> {
     let text = subject.remark.as_deref().unwrap_or_default();
     let repository = subject.repository.clone().unwrap_or_default();
     let path = subject.path.clone().unwrap_or_default();
-    let place = format!("{repository}:{path}:{}", subject.line.unwrap_or(1));
+    let source = at_revision(&repository, subject.other_revision.as_deref());
+    let place = format!("{source}:{path}:{}", subject.line.unwrap_or(1));
+    // The link of a file leads to the default branch.
+    let place = match subject.other_revision {
+        Some(_) => Phrase::plain(place),
+        None => Phrase::naming(&place, Subject::File { repository, path, line: subject.line }),
+    };
     vec![
         Phrase::plain(format!("`{flag}` may be defined without its dashes in ")),
-        Phrase::naming(&place, Subject::File { repository, path, line: subject.line }),
+        place,
         Phrase::plain(format!(": `{text}`")),
     ]
 }

@@ -110,6 +110,9 @@ fn shown_change(found: &Finding) -> Option<&FoundChange> {
 fn write_place(found: &Finding, into: &mut Vec<u8>) {
     write_string(into, ",\"commit\":", &found.commit);
     field(into, ",\"branches\":", &found.branches);
+    if let Some(revision) = &found.other_revision {
+        write_string(into, ",\"otherRevision\":", revision);
+    }
     write_bytes(into, ",\"path\":", ",\"pathBase64\":", &found.path);
     write_list(into, ",\"pathRanges\":", &found.path_ranges, |into, (start, end)| {
         write_number(into, "{\"start\":", u64::from(*start));
@@ -242,6 +245,7 @@ mod tests {
         let mut found = Finding::new(MatchKind::Symbol, repository());
         found.commit = "c0ffee".to_owned();
         found.branches = vec!["main".to_owned(), "b\u{1}\\".to_owned()];
+        found.other_revision = Some("b\u{1}\\".to_owned());
         found.path = b"caf\xe9/\"x\n".to_vec();
         found.path_ranges = vec![(0, 3), (4, 5)];
         found.content = ContentId::from_bytes(&[7; 20]);

@@ -36,7 +36,18 @@ impl SearchResult {
     pub fn revision(&self) -> &str {
         match self.submodule {
             Some(_) => &self.commit,
-            None => self.branches.first().map_or("", String::as_str),
+            None => {
+                self.other_revision.as_ref().or(self.branches.first()).map_or("", String::as_str)
+            }
+        }
+    }
+
+    /// Returns the revision that names the file in its own repository, unless that is the default branch. For a file of
+    /// a submodule, it is the abbreviated pinned commit.
+    pub fn own_other_revision(&self) -> Option<String> {
+        match self.submodule {
+            Some(_) => self.branches.first().cloned(),
+            None => self.other_revision.clone(),
         }
     }
 

@@ -202,6 +202,10 @@ pub struct SearchResult {
     pub commit: String,
     /// Indexed branches and tags that hold the document, the default branch first.
     pub branches: Vec<String>,
+    /// Set if the default branch lacks this version of the file: a branch, tag or abbreviated commit that has it,
+    /// preferably one that the query names. With `submodule`, it is a revision of the parent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_revision: Option<String>,
     /// Path from the repository's root; bytes that are not UTF-8 are replaced by U+FFFD. Documents
     /// that exist only on a forge have paths such as `issues/7`, `pulls/8` or `wiki/Home`.
     pub path: String,

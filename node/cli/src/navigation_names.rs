@@ -147,7 +147,8 @@ fn places(result: &SearchResult) -> Vec<Place> {
             let text = chunk.content.lines().nth(line.saturating_sub(chunk.start.line) as usize);
             places.push(Place {
                 repository: result.repository.clone(),
-                revision: result.branches.first().unwrap_or(&result.commit).clone(),
+                revision: result.revision().to_owned(),
+                other_revision: result.own_other_revision(),
                 commit: result.commit.clone(),
                 path: result.path.clone(),
                 language: result.language.clone(),
@@ -190,10 +191,9 @@ pub(crate) fn only_position(found: &Navigation) -> Result<PositionParameters, Co
         advice.push_str(", or add `--repo`");
     }
     let mut lines = vec![format!("`{name}` has {bound}{count} definitions; {advice}:")];
-    for Place { repository, path, line, column, container, text, .. } in
-        found.results.iter().take(MAX_CHOICES)
-    {
-        let position = shell_quoted(&format!("{repository}:{path}:{line}:{column}"));
+    for place in found.results.iter().take(MAX_CHOICES) {
+        let Place { line, column, container, text, .. } = place;
+        let position = shell_quoted(&format!("{}:{line}:{column}", place.file_name()));
         let owner = container.as_ref().map(|owner| format!("{owner}: ")).unwrap_or_default();
         lines.push(format!("  {position}  {owner}{}", text.trim()));
     }

@@ -193,6 +193,15 @@ fn home(
     Root { repository, revision, commit }
 }
 
+/// Returns the name of a revision, unless it is the one that a position without a revision is read at.
+fn other_revision(repository: &CheckedRepository, revision: &str, commit: &str) -> Option<String> {
+    let first = repository.revisions.first().map(|one| one.name.as_str());
+    if repository.default_branch.as_deref().or(first) == Some(revision) {
+        return None;
+    }
+    Some(if revision == commit { format!("{commit:.12}") } else { revision.to_owned() })
+}
+
 /// Returns the candidate byte offsets of the requested name in its line, the nearest first.
 fn offsets(source: &Source, position: &PositionParameters) -> Result<Vec<u32>, Problem> {
     let (start, line) = source.line(position.line).ok_or_else(|| {
@@ -272,6 +281,7 @@ impl Start {
         let excerpt = |number| source.excerpt(number, 0);
         Some(Place {
             repository: root.repository.name.clone(),
+            other_revision: other_revision(&root.repository, &revision, &commit),
             revision,
             commit,
             path: hit.file.path.to_string(),

@@ -66,6 +66,7 @@ impl Collected {
 impl Sink for Collected {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         self.0.extend(read_results(&ranked).map(|result| SearchResult {
+            other_revision: result.own_other_revision(),
             pull_request: None,
             submodule: None,
             copies: None,

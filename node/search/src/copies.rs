@@ -149,6 +149,7 @@ pub(crate) fn copied_file(result: &SearchResult) -> CopiedFile {
         repository_id: result.repository_id.clone(),
         path: result.path.clone(),
         revision: result.branches.first().cloned().unwrap_or_default(),
+        other_revision: result.own_other_revision(),
         line: marked_lines(result).next().unwrap_or(1),
     }
 }

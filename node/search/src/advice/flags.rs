@@ -99,7 +99,8 @@ impl Advisor<'_> {
         let programs = results.iter().filter(|result| !is_test(result.path.as_bytes()));
         let best = programs.flat_map(|result| lines_of(result, &name)).min_by_key(|line| {
             let path = line.result.path.as_bytes();
-            (Reverse(line.defines), is_vendored(path) || is_example(path))
+            let is_elsewhere = line.result.other_revision.is_some();
+            (Reverse(line.defines), is_vendored(path) || is_example(path), is_elsewhere)
         });
         let Some(Line { result, number, text, .. }) = best else { return };
         let strings = ['"', '\''].map(|quote| format!("{quote}{name}{quote}"));
@@ -109,6 +110,7 @@ impl Advisor<'_> {
         let rest = if text.len() > SHOWN_BYTES { "…" } else { "" };
         let line = GapSubject {
             repository: Some(result.repository.clone()),
+            other_revision: result.own_other_revision(),
             path: Some(result.path.clone()),
             line: Some(number),
             remark: Some(format!("{shown}{rest}")),

@@ -148,7 +148,7 @@ fn of_copies(side: &Side<'_>, copies: &[SearchResult]) -> Option<SearchNotice> {
     files.sort_by(|a, b| (&a.repository, &a.path).cmp(&(&b.repository, &b.path)));
     files.dedup_by(|a, b| a.repository_id == b.repository_id && a.path == b.path);
     let count = Count { value: files.len() as u64, relation: Relation::Eq };
-    let name = |file: &CopiedFile| format!("{}:{}", file.repository, file.path.escape_debug());
+    let name = |file: &CopiedFile| file.name().escape_debug().to_string();
     let message =
         format!("the lines are in these results {}", Copies { count, files }.described(&name));
     let all = side.pasted.narrowed(&Qualifier::Content.quoting(line));

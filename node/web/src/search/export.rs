@@ -109,7 +109,10 @@ impl Table {
         if let Some(change) = &result.change {
             return self.add_change(result, change);
         }
-        let branch = if result.submodule.is_some() { "" } else { result.revision() };
+        let branch = match result.submodule {
+            Some(_) => result.other_revision.as_deref().unwrap_or_default(),
+            None => result.revision(),
+        };
         let path = String::from_utf8_lossy(&result.outer_path()).into_owned();
         let repository = result.outer_repository();
         let url = match (&result.page, result.kind) {

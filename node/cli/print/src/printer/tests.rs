@@ -18,6 +18,7 @@ fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -
         repository_id: String::new(),
         commit: String::new(),
         branches: Vec::new(),
+        other_revision: None,
         path: path.into(),
         path_base64: None,
         path_ranges: Vec::new(),
