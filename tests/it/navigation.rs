@@ -218,7 +218,7 @@ fn agents_and_commands_take_a_position(server: &Server) {
     assert!(call("references", "main.go").unwrap_err().contains("`at` must be"));
 
     let ran = server.cli(&["definitions", "owner/shop:main.go:11:9", "--rev", "next"]);
-    let first = "owner/shop:cart/cart.go:9:16: sure: func (c *Cart) Total() int {\n";
+    let first = "owner/shop@next:cart/cart.go:9:16: sure: func (c *Cart) Total() int {\n";
     assert!(ran.code == 0 && ran.stdout.starts_with(first), "{ran:?}");
     let ran = server.cli(&["references", "owner/shop:main.go:11:Total", "--files", "1"]);
     assert!(ran.stdout.contains(": same name: ") && ran.stderr.contains("incomplete"), "{ran:?}");

@@ -13,7 +13,7 @@ use super::client::Client;
 use super::navigation_args::PositionArgs;
 use super::navigation_names::{definitions, only_position};
 use super::outcome::exit_status;
-use super::output::{note, print_json, print_line};
+use super::output::{print_json, print_line};
 use super::search::skipped_line;
 use super::{CommandError, Exit};
 
@@ -25,7 +25,7 @@ pub(crate) async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, Com
     let defining_files = if lookup == Lookup::Definitions { files } else { DEFAULT_FILES };
     let found = definitions(&client, args, lookup, defining_files as usize).await?;
     let (position, rev, gaps) = match found {
-        None => (args.position.clone(), args.rev.clone(), Vec::new()),
+        None => (args.position.clone(), revision_of_position(args)?, Vec::new()),
         Some((found, _)) if lookup == Lookup::Definitions || found.results.is_empty() => {
             return print(&found, args);
         }
@@ -50,21 +50,25 @@ pub(crate) async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, Com
     print(&answer, args)
 }
 
+fn revision_of_position(args: &PositionArgs) -> Result<Option<String>, CommandError> {
+    match (&args.position.rev, &args.rev) {
+        (Some(own), Some(other)) if own != other => {
+            Err(CommandError::other("this position names its revision; remove `--rev`"))
+        }
+        (own, other) => Ok(own.as_ref().or(other.as_ref()).cloned()),
+    }
+}
+
 fn print(answer: &Navigation, args: &PositionArgs) -> Result<Exit, CommandError> {
     let completeness = Completeness::decode(answer.complete, &answer.skipped);
     if args.json {
         print_json(answer)?;
         return Ok(exit_status(!answer.results.is_empty(), completeness));
     }
-    for Place { repository, path, line, column, confidence, text, .. } in &answer.results {
+    for place in &answer.results {
+        let Place { line, column, confidence, text, .. } = place;
         let (group, text) = (confidence.label(), text.trim());
-        print_line(&format!("{repository}:{path}:{line}:{column}: {group}: {text}"))?;
-    }
-    let mut named = HashSet::new();
-    for Place { repository, revision, commit, .. } in &answer.results {
-        if revision == commit && args.rev.as_ref() != Some(commit) && named.insert(repository) {
-            note(&format!("the lines of {repository} are those of the pinned commit {commit:.12}"));
-        }
+        print_line(&format!("{}:{line}:{column}: {group}: {text}", place.file_name()))?;
     }
     if answer.name.is_none() {
         eprintln!("no name at this position");

@@ -11,10 +11,10 @@ use super::server_args::ServerArgs;
 #[command(after_help = "Examples:
   aeterna references Cart.total --repo owner/name
   aeterna definitions owner/name:src/cart.rs:4:15
-  aeterna references owner/name:src/cart.rs:4:total --rev release")]
+  aeterna references owner/name@release:src/cart.rs:4:total")]
 pub struct PositionArgs {
     /// A name such as `total` or `Cart.total`, or the position `owner/name:path:line:column`. The column may be replaced
-    /// by a name that occurs in that line.
+    /// by a name that occurs in that line. `owner/name@revision` selects a branch, tag or commit.
     #[arg(value_parser = position, value_name = "NAME|POSITION")]
     pub position: PositionParameters,
     /// The repository that defines the name. Default: any.

@@ -27,7 +27,7 @@ fn a_query_finds_what_is_on_disk_and_the_history() {
     assert_eq!(user.search(&root, &["committed_word"]), [""; 0]);
     let helper = "parse.rs:2:pub fn unsaved_helper() {}";
     assert_eq!(user.search(&root.join("src"), &["sym:unsaved_helper"]), [helper]);
-    let committed = ["local/shop:src/parse.rs:2:// committed_word"];
+    let committed = ["local/shop@main:src/parse.rs:2:// committed_word"];
     assert_eq!(user.search(&root, &["rev:main committed_word"]), committed);
 
     assert_eq!(user.search(&root, &["type:diff unsaved_helper"]), [""; 0]);
@@ -37,12 +37,14 @@ fn a_query_finds_what_is_on_disk_and_the_history() {
     let found = user.search(&root, &["--question", "where is the unsaved helper"]).join("\n");
     assert!(found.contains("src/parse.rs"), "{found}");
 
+    let first = git.git(&["rev-parse", "HEAD~1"]);
+    let committed = [format!("local/shop@{first:.12}:src/parse.rs:2:// committed_word")];
     for revision in ["rev:HEAD~1", "branch:HEAD~1", "b:HEAD~1", "REV:HEAD~1"] {
         assert_eq!(user.search(&root, &["committed_word", revision]), committed, "{revision}");
     }
     // As typed this is one literal text. Only the server's correction names a revision.
     let found = user.search(&root, &["parse( rev:HEAD~1"]);
-    let is_committed = |line: &String| line.starts_with("local/shop:");
+    let is_committed = |line: &String| line.starts_with("local/shop");
     assert!(!found.is_empty() && found.iter().all(is_committed), "{found:?}");
     git.write("notes.txt", b"prev: x\nan rev:main\n");
     assert_eq!(user.search(&root, &["\"prev: x\""]), ["notes.txt:1:prev: x"]);

@@ -60,7 +60,8 @@ fn assert_like_git(
         let query = format!("repo:{name} rev:{branch} {query}");
         let ran = cli(&["search", &query, "--require-complete"]);
         assert_says(&ran, 0, &[]);
-        let lines = ran.stdout.replace(&format!("{name}:"), "");
+        let lines = ran.stdout.replace(&format!("{name}@next:"), "");
+        let lines = lines.replace(&format!("{name}:"), "");
         assert_eq!(sorted(&lines), grep(family, "-n", arguments), "{query}");
         assert_eq!(paged(&query, search), grep(family, "-l", arguments), "{query}");
     }

@@ -9,6 +9,7 @@ use std::io::{self, BufRead, Write};
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
+use aeterna_node_api::revision_names::at_revision;
 use aeterna_node_api::search::{
     Chunk, Explain, Facets, ForgePage, Position, ResultType, SearchResult,
 };
@@ -204,8 +205,9 @@ impl<W: Write> Printer<W> {
             title.push(b':');
             title.extend_from_slice(&path);
         }
-        let on_disk = self.local.find(result.outer_repository().as_bytes(), &path);
-        let title = on_disk.filter(|_| result.change.is_none()).unwrap_or(title);
+        if result.change.is_none() && result.other_revision.is_none() {
+            title = self.local.find(result.outer_repository().as_bytes(), &path).unwrap_or(title);
+        }
         match (self.safe, self.lines.null) {
             (true, _) => printable(&title).into_bytes(),
             (false, true) => title,
@@ -351,8 +353,11 @@ impl<W: Write> Printer<W> {
     /// Columns count bytes from 1. For a match over several lines, only the first line is printed.
     fn vimgrep(&mut self, result: &SearchResult) -> io::Result<()> {
         let path = result.outer_path();
-        let path =
-            self.local.find(result.outer_repository().as_bytes(), &path).map_or(path, Into::into);
+        let path = match result.other_revision {
+            // With the path alone, an editor would open the file of the checkout at this line.
+            Some(_) => [source(result).into_bytes(), path].join(&b':'),
+            None => self.local.find(result.outer_repository().as_bytes(), &path).unwrap_or(path),
+        };
         let path = if self.safe { printable(&path).into_bytes() } else { one_line(&path) };
         let mut is_bare = true;
         for chunk in result.chunks.iter().map(Chunk::readable) {
@@ -429,13 +434,14 @@ impl<W: Write> Printer<W> {
     }
 }
 
-/// Returns `owner/name`, followed by `#NUMBER` for a pull request, or `@COMMIT` for a result from the history.
+/// Returns `owner/name`, followed by `#NUMBER` for a pull request, `@COMMIT` for a result from the history, or
+/// `@REVISION` for a file that the default branch lacks.
 pub(crate) fn source(result: &SearchResult) -> String {
     let name = result.outer_repository();
     match (&result.pull_request, &result.change) {
         (Some(pull_request), _) => format!("{name}#{}", pull_request.number),
         (None, Some(_)) => format!("{name}@{}", short_commit(&result.commit)),
-        (None, None) => name.to_owned(),
+        (None, None) => at_revision(name, result.other_revision.as_deref()),
     }
 }
 

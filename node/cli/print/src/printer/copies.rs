@@ -10,9 +10,11 @@ use crate::text::{paint, printable};
 impl<W: Write> Printer<W> {
     pub(crate) fn copies(&mut self, copies: &Copies) -> io::Result<()> {
         let line = copies.described(&|file: &CopiedFile| {
-            let (repository, path) = (file.repository.as_bytes(), file.path.as_bytes());
-            let on_disk = self.local.find(repository, path);
-            printable(&on_disk.unwrap_or_else(|| [repository, path].join(&b':')))
+            let on_disk = match file.other_revision {
+                Some(_) => None,
+                None => self.local.find(file.repository.as_bytes(), file.path.as_bytes()),
+            };
+            printable(&on_disk.unwrap_or_else(|| file.name().into_bytes()))
         });
         self.remark_below(&line)
     }
