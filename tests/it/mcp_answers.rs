@@ -305,7 +305,7 @@ fn revisions_are_listed_and_distinguished() {
     assert!(folded.contains("other versions: next"), "{folded}");
     let answer = shop.call("search", &json!({"query": "needle", "copies": "all"}));
     assert!(answer.contains("1:needle one") && answer.contains("1:needle two"), "{answer}");
-    assert!(answer.contains("a.txt (revision "), "{answer}");
+    assert!(answer.contains("owner/shop@next:a.txt\n1:needle two"), "{answer}");
 }
 
 #[test]

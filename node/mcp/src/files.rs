@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use aeterna_node_api::pull_request_file;
 use aeterna_node_api::repos::{File, Tree};
+use aeterna_node_api::revision_names::{at_revision, split_revision};
 use aeterna_node_api::search::SearchAnswer;
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
@@ -15,14 +16,22 @@ use super::query::{at_path, tool_query};
 use super::rows::{one_line, pieces};
 use super::{notebook, origins};
 
-/// Parses `owner/name:path`, the format of titles in answers.
+/// Parses `owner/name:path` or `owner/name@revision:path`, the formats of titles in answers. `revision` takes
+/// precedence.
 pub(crate) fn location(text: &str, revision: Option<&str>) -> Location {
     let (repository, path) = text.split_once(':').unwrap_or((text, ""));
+    let (repository, written) = split_revision(repository.trim());
     Location {
-        repository: repository.trim().to_owned(),
+        repository: repository.to_owned(),
         path: path.trim_matches('/').to_owned(),
-        revision: revision.map(str::to_owned),
+        revision: revision.or(written).map(str::to_owned),
     }
+}
+
+/// Reverses [`location`]. A pull request is left out, because its colon would end the revision.
+fn location_title(Location { repository, path, revision }: &Location) -> String {
+    let revision = revision.as_deref().filter(|name| !name.contains(':'));
+    one_line(&format!("{}:{path}", at_revision(repository, revision)))
 }
 
 /// Returns the query for the files that match a glob, or that a pull request changes below a folder. Returns `None`
@@ -54,7 +63,7 @@ pub(crate) async fn folder(
     location: Location,
     answer: Answer,
 ) -> Result<String, Failure> {
-    let title = one_line(&format!("{}:{}", location.repository, location.path));
+    let title = location_title(&location);
     let folder: Tree = ask(api, Call::Folder(location)).await?;
     let names = folder.entries.iter().map(|entry| {
         let end = if entry.kind == "folder" { "/" } else { "" };
@@ -99,7 +108,7 @@ impl Excerpt {
         location: Location,
         lines: Option<&str>,
     ) -> Result<Self, Failure> {
-        let name = one_line(&format!("{}:{}", location.repository, location.path));
+        let name = location_title(&location);
         let file = fetch(api, location).await?;
         if file.is_binary() {
             return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));

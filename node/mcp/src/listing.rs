@@ -1,6 +1,6 @@
 //! Writes results into an answer, starting at a cursor, until the answer is full.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::reading::phrase_of_words;
@@ -409,7 +409,7 @@ pub(crate) async fn write(
     let (is_first_answer, from) = (from.is_none(), from.unwrap_or_default());
     let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);
     let mut is_checked = from == Cursor::default();
-    let (mut versions, mut described) = (Versions::default(), Described::default());
+    let mut described = Described::default();
     let (mut count, mut files, mut rest) = (0, 0, None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     while let Some((result, section)) = results.next(api, &mut answer).await? {
@@ -419,12 +419,8 @@ pub(crate) async fn write(
         let commit = result.change.as_ref().map(|_| &*result.commit);
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
         digest = digest.with(&[&result.repository, &result.path, object]);
-        let pinned = result.is_pinned(&results.query).then(|| result.revision().to_owned());
-        let origin = origins::revision(&result).or(pinned);
+        let origin = origins::revision(&result);
         digest = origin.as_deref().map_or(digest, |origin| digest.with(&[origin]));
-        let revision = origin
-            .as_deref()
-            .or_else(|| versions.revision_to_name(&result).filter(|_| commit.is_none()));
         let rank = layout.rank(&result, section, position);
         if position < from.results {
             continue;
@@ -468,7 +464,7 @@ pub(crate) async fn write(
         {
             title = path.to_owned();
         }
-        if let Some(revision) = revision {
+        if let Some(revision) = &origin {
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
         title.push_str(if rank.is_further_passage { " (related)" } else { remark(section) });
@@ -519,9 +515,7 @@ fn versions_of(result: &SearchResult, answer: &mut Answer) -> Option<Row> {
 fn copies_of(result: &SearchResult, answer: &mut Answer) -> Option<Row> {
     let copies = result.copies.as_ref()?;
     answer.note("copies have the same matching lines; `copies: \"all\"` shows each".to_owned());
-    Some(Row::plain(
-        copies.described(&|file| one_line(&format!("{}:{}", file.repository, file.path))),
-    ))
+    Some(Row::plain(copies.described(&|file| one_line(&file.name()))))
 }
 
 /// Gives a commit the start of its message, unless lines of it match.
@@ -531,17 +525,4 @@ fn with_message(result: &SearchResult, mut group: Group<Vec<Row>>) -> Group<Vec<
         group.rows = body(message.unwrap_or_default());
     }
     group
-}
-
-/// The first content that was seen at each path of each repository.
-#[derive(Debug, Default)]
-struct Versions(HashMap<(String, String), Option<String>>);
-
-impl Versions {
-    /// Returns the result's revision if an earlier result had the same path but different content.
-    fn revision_to_name<'a>(&mut self, result: &'a SearchResult) -> Option<&'a str> {
-        let key = (result.repository.clone(), result.path.clone());
-        let first = self.0.entry(key).or_insert_with(|| result.object.clone());
-        result.branches.first().map(String::as_str).filter(|_| *first != result.object)
-    }
 }

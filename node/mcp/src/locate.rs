@@ -6,6 +6,7 @@ use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 
 use super::api::{Api, Failure, Location};
+use super::files::location;
 use super::query::tool_query;
 use super::results::sample;
 use super::rows::short_line;
@@ -113,8 +114,9 @@ pub(crate) async fn locate(
         let revision = revision.map(str::to_owned);
         Ok(Some(Location { repository: repository.to_owned(), path: path.to_owned(), revision }))
     };
-    if let Some((repository, path)) = name.split_once(':') {
-        return at(repository.trim(), &normal(path));
+    if name.contains(':') {
+        let written = location(name, revision);
+        return Ok(Some(Location { path: normal(&written.path), ..written }));
     }
     let path = normal(name);
     let owner = path.split('/').next().unwrap_or_default();

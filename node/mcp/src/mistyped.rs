@@ -6,6 +6,7 @@ use aeterna_query::regex::escaped;
 
 use super::api::{Api, Failure};
 use super::locate::all_repositories;
+use super::origins::source;
 use super::query::{known_prefix, tool_query};
 use super::results::sample;
 use super::rows::one_line;
@@ -43,8 +44,7 @@ pub(crate) async fn suggestions(
                 true => Vec::from_iter(whole.match_indices('/').map(|(at, _)| &whole[..at])),
                 false => vec![whole],
             };
-            found
-                .extend(paths.iter().map(|one| format!("{}:{}", result.repository, one_line(one))));
+            found.extend(paths.iter().map(|one| format!("{}:{}", source(&result), one_line(one))));
         }
         let best = choose(name, &found);
         if !best.is_empty() {

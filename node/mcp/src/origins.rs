@@ -1,4 +1,4 @@
-//! Results from pull requests and submodules.
+//! Results from other branches, pull requests and submodules.
 //!
 //! The title of such a result names the file in its own repository, and the revision with which the other tools read
 //! it. For a pull request, that is `pr:NUMBER`, which cannot be the name of a branch.
@@ -6,11 +6,21 @@
 use std::collections::HashMap;
 
 use aeterna_node_api::change_lines::short_commit;
+use aeterna_node_api::revision_names::at_revision;
 use aeterna_node_api::search::SearchResult;
 use aeterna_query::Qualifier;
 
 use super::api::Failure;
 use super::rows::{one_line, short_line};
+
+/// Returns the repository of a result, with `@REVISION` if its default branch lacks the file.
+pub(crate) fn source(result: &SearchResult) -> String {
+    match result.submodule {
+        // The result's other revision is one of the parent.
+        Some(_) => result.repository.clone(),
+        None => at_revision(&result.repository, result.other_revision.as_deref()),
+    }
+}
 
 /// Returns the revision of a result from a pull request or submodule.
 pub(crate) fn revision(result: &SearchResult) -> Option<String> {

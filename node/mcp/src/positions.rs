@@ -5,6 +5,7 @@ use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
 };
+use aeterna_node_api::revision_names::at_revision;
 use aeterna_node_api::visitors::NOT_SIGNED_IN;
 use aeterna_query::SymbolKind;
 use aeterna_syntax::languages::is_test;
@@ -125,7 +126,9 @@ fn keep_to_repository(found: &mut Vec<Place>, repository: &str, prefix: &str, an
 
 fn note_others(candidates: &[PositionParameters], chosen: usize, answer: &mut Answer) {
     let others = candidates.iter().enumerate().filter(|(index, _)| *index != chosen);
-    let places = others.map(|(_, one)| format!("{}:{}:{}", one.repo, one.path, one.line));
+    let places = others.map(|(_, one)| {
+        format!("{}:{}:{}", at_revision(&one.repo, one.rev.as_deref()), one.path, one.line)
+    });
     let places = Vec::from_iter(places.take(MAX_TRIED));
     if !places.is_empty() {
         let more = if candidates.len() > places.len() + 1 { ", …" } else { "" };
@@ -178,12 +181,16 @@ async fn of_definitions(
             String::from_iter(gaps)
         )));
     }
-    let positions = all.into_iter().map(|(file, symbol)| PositionParameters {
-        repo: file.repository.clone(),
-        path: file.path.clone(),
-        rev: file.branches.first().cloned(),
-        line: symbol.range.start.line,
-        ..PositionParameters::default()
+    let positions = all.into_iter().map(|(file, symbol)| {
+        let needs_revision =
+            file.other_revision.is_some() || file.submodule.is_some() || query.names_revision();
+        PositionParameters {
+            repo: file.repository.clone(),
+            path: file.path.clone(),
+            rev: needs_revision.then(|| file.revision().to_owned()),
+            line: symbol.range.start.line,
+            ..PositionParameters::default()
+        }
     });
     Ok(positions.collect())
 }
@@ -228,7 +235,8 @@ async fn of_line(
     }
     let line = line
         .ok_or_else(|| Failure(format!("`at` must be like owner/name:src/a.rs:40, not `{at}`")))?;
-    Ok(PositionParameters { rev: arguments.text("revision").map(str::to_owned), ..line })
+    let rev = arguments.text("revision").or(line.rev.as_deref()).map(str::to_owned);
+    Ok(PositionParameters { rev, ..line })
 }
 
 fn parts<'a>(
@@ -300,7 +308,7 @@ async fn group(
         let scope = container_heading(first.container.as_deref(), &first.path, &first.text);
         rows.extend(with_context(first).map(|row| Row { scope: scope.clone(), ..row }));
     }
-    Group { title: one_line(&format!("{}:{}", first.repository, first.path)), rows }
+    Group { title: one_line(&first.file_name()), rows }
 }
 
 fn with_context(place: &Place) -> impl Iterator<Item = Row> {

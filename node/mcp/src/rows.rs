@@ -5,6 +5,7 @@ use aeterna_node_api::changes::Change;
 use aeterna_node_api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
 use super::answer::{Group, Row};
+use super::origins::source;
 
 /// Maximum number of bytes in a row. A longer line continues in the next row.
 const ROW_BYTES: usize = 1_000;
@@ -123,7 +124,7 @@ pub(crate) fn selected(
 pub(crate) fn path(result: &SearchResult) -> Group<Vec<Row>> {
     let path = one_line(&result.path);
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
-    let title = format!("{}:{folder}", result.repository);
+    let title = format!("{}:{folder}", source(result));
     Group { title, rows: vec![Row::plain(name.to_owned())] }
 }
 
@@ -151,7 +152,7 @@ pub(crate) fn title(result: &SearchResult) -> String {
     let path = one_line(&result.path);
     let name = match path.is_empty() {
         true => result.repository.clone(),
-        false => format!("{}:{path}", result.repository),
+        false => format!("{}:{path}", source(result)),
     };
     match &result.page {
         Some(page) => format!("{name}: {}", describe(page)),

@@ -192,12 +192,15 @@ impl<A: Api> Tools<A> {
             Some(path) => path.to_owned(),
             None => repository_of(&self.api, revisions(arguments).1.unwrap_or_default()).await?,
         };
-        let show = |location, answer| commit(&self.api, location, arguments, answer);
         let Written { name, revision, .. } = Written::new(&path);
         refuse_pull_request(revision.as_deref())?;
         let mut exact = files::location(&name, None);
         exact.path = normal(&exact.path);
-        match show(exact, answer.clone()).await {
+        let mut at_exact = arguments.clone();
+        if let (None, Some(written)) = (arguments.text("revision"), exact.revision.take()) {
+            at_exact.replace("revision", written);
+        }
+        match commit(&self.api, exact, &at_exact, answer.clone()).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
                 let advice = "for a deleted file, write `owner/name:path`";
                 let hint = access_hint(&failure);
@@ -205,7 +208,7 @@ impl<A: Api> Tools<A> {
                     Failure(format!("no repository, file or folder `{name}`{hint}; {advice}"));
                 let meant = locate(&self.api, &name, None).await?.ok_or(missing)?;
                 answer.preface(guess(&name, &meant));
-                show(meant, answer).await
+                commit(&self.api, meant, arguments, answer).await
             }
             outcome => outcome,
         }
@@ -226,7 +229,7 @@ impl<A: Api> Tools<A> {
             Err(failure) => failure,
         };
         let Written { name, lines, revision } = Written::new(path);
-        let revision = exact.revision.as_deref().or(revision.as_deref());
+        let revision = arguments.text("revision").or(revision.as_deref());
         let (failure, meant) = match locate(&self.api, &name, revision).await? {
             Some(meant) if meant != exact => {
                 answer.preface(guess(&name, &meant));

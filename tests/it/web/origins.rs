@@ -170,7 +170,7 @@ fn a_result_in_a_submodule_leads_to_the_pinned_commit() {
     let found = agent.call("search", &json!({"query": query})).unwrap();
     assert_eq!(found.trim_end(), format!("{title}\nin outer 1-5\n4:needle();"));
     for (query, then, expected) in [
-        ("submodules:yes patterntype:question needle second", None, "(revision "),
+        ("submodules:yes patterntype:question needle second", None, &pinned[..10]),
         ("submodules:yes needle", Some("references"), "Uses:"),
     ] {
         let found = agent.call("search", &json!({"query": query, "then": then})).unwrap();
