@@ -16,6 +16,7 @@ mod audit;
 mod backups;
 mod bad_input;
 mod best_lines;
+mod branch_names;
 mod changes;
 mod chart;
 mod cli;
