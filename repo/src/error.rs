@@ -93,6 +93,8 @@ pub enum ManagerError {
     PathOutsideRepository { path: String },
     #[error("{path:?} does not exist in {repository} at {revision}")]
     PathNotFound { repository: String, revision: String, path: String },
+    #[error("{path:?} has no line {line}")]
+    LineNotFound { path: String, line: u32 },
     #[error("{path:?} is {found}, not a file")]
     NotAFile { path: String, found: &'static str },
     #[error("{path:?} is {found}, not a folder")]
@@ -158,6 +160,7 @@ impl ManagerError {
             Self::TooManyCommits => "too-many-commits",
             Self::PathOutsideRepository { .. } => "path-outside-repository",
             Self::PathNotFound { .. } => "path-not-found",
+            Self::LineNotFound { .. } => "line-not-found",
             Self::NotAFile { .. } => "not-a-file",
             Self::NotAFolder { .. } => "not-a-folder",
             Self::FileTooLarge { .. } => "file-too-large",

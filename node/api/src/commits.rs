@@ -68,9 +68,9 @@ pub struct Divergence {
     pub base: String,
     /// Newest common ancestor; null if there is none.
     pub merge_base: Option<String>,
-    /// Number of commits that only the revision has.
+    /// Number of commits that only the revision has; with `path`, of those that changed it.
     pub ahead: usize,
-    /// Number of commits that only the base has.
+    /// Number of commits that only the base has; with `path`, of those that changed it.
     pub behind: usize,
 }
 

@@ -41,6 +41,17 @@ pub struct FileInCommit {
     pub deleted: bool,
     /// Whether the path is a folder in this commit.
     pub folder: bool,
+    /// Where the lines are in this commit; only in the history of a range of lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lines: Option<LineSpan>,
+}
+
+/// Consecutive lines of a file.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct LineSpan {
+    /// Number of the first line, from 1.
+    pub first: u32,
+    pub last: u32,
 }
 
 pub(crate) fn commit_time(seconds: i64) -> String {
@@ -63,6 +74,7 @@ impl From<PathCommit> for Commit {
             renamed_from: change.renamed_from.map(|path| text_of(path).0),
             deleted: change.is_deleted,
             folder: change.is_folder,
+            lines: change.lines.map(|lines| LineSpan { first: lines.start + 1, last: lines.end }),
         };
         Self { file: Some(file), ..change.commit.into() }
     }
@@ -76,7 +88,7 @@ pub struct FileHistory {
     pub commits: Vec<Commit>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
-    /// Whether the server lacks older commits, as in a shallow clone.
+    /// Whether the server lacks older commits, as in a shallow clone, or cannot compare the lines of an older version.
     pub cut_off: bool,
 }
 

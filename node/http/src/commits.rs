@@ -12,6 +12,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::call::Call;
+use super::files::path_of;
 use super::history::{HistorySlots, limit_of};
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -30,6 +31,10 @@ pub(crate) struct CommitsParameters {
     rev: Option<String>,
     /// Revision whose commits are left out.
     base: Option<String>,
+    /// Path of a file or folder to which the commits and their numbers are restricted.
+    path: Option<String>,
+    /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
+    path_base64: Option<String>,
     /// `nextOffset` of the page before. Give commit ids as revisions, since branches move.
     offset: Option<u32>,
     /// Maximum number of commits, 50 by default.
@@ -45,6 +50,10 @@ pub(crate) struct DiffParameters {
     rev: Option<String>,
     /// Revision to compare with; the first parent when missing.
     base: Option<String>,
+    /// Path of a file or folder to which the changes are restricted.
+    path: Option<String>,
+    /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
+    path_base64: Option<String>,
     /// Level of detail for each file; `hunks` by default.
     #[param(inline)]
     detail: Option<DiffDetail>,
@@ -86,9 +95,10 @@ pub(crate) async fn commits(
     Parameters(parameters): Parameters<CommitsParameters>,
 ) -> Result<Json<CommitList>, Problem> {
     let repository = call.repository().await?;
-    let CommitsParameters { rev, base, offset, limit } = parameters;
+    let CommitsParameters { rev, base, path, path_base64, offset, limit } = parameters;
+    let path = path_of(path, path_base64)?.unwrap_or_default();
     let offset = offset.unwrap_or_default() as usize;
-    let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
+    let wanted = Comparison { revision: rev, base, path, offset, limit: limit_of(limit)? };
     let _permit = histories.take(&call.caller).await?;
     let log = repository.commit_log(wanted).await?;
     Ok(Json(CommitList::new(log, offset)))
@@ -108,9 +118,10 @@ pub(crate) async fn diff(
     Parameters(parameters): Parameters<DiffParameters>,
 ) -> Result<Response, Problem> {
     let repository = call.repository().await?;
-    let DiffParameters { rev, base, detail, offset, limit } = parameters;
+    let DiffParameters { rev, base, path, path_base64, detail, offset, limit } = parameters;
+    let path = path_of(path, path_base64)?.unwrap_or_default();
     let (detail, offset) = (detail.unwrap_or_default(), offset.unwrap_or_default() as usize);
-    let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
+    let wanted = Comparison { revision: rev, base, path, offset, limit: limit_of(limit)? };
     let _permit = histories.take(&call.caller).await?;
     let diff = repository.diff(wanted, detail != DiffDetail::Names).await?;
     blocking::run(move || Json(Diff::new(diff, offset, detail)).into_response()).await

@@ -1,5 +1,6 @@
 //! `/api/v1/repos/{id}/history` and `/blame`.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use aeterna_access::Actor;
@@ -34,6 +35,9 @@ pub(crate) struct HistoryParameters {
     rev: Option<String>,
     /// Whether to follow a file to its former paths, like `git log --follow`.
     follow: Option<bool>,
+    /// A line or a range of lines, such as `10-20`, whose commits are listed, like `git log -L`. Renames are always
+    /// followed.
+    lines: Option<String>,
     /// `nextCursor` of the page before.
     cursor: Option<String>,
     /// Maximum number of commits, 50 by default.
@@ -45,6 +49,15 @@ pub(crate) fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
     match limit.unwrap_or(LIMIT) {
         limit @ 1..=MAX_LIMIT => Ok(limit as usize),
         _ => Err(Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}"))),
+    }
+}
+
+/// Parses `10-20` or `10` into a range that is counted from 0.
+fn parse_lines(text: &str) -> Result<Range<u32>, Problem> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    match (first.parse::<u32>(), last.parse::<u32>()) {
+        (Ok(first), Ok(last)) if (1..=last).contains(&first) => Ok(first - 1..last),
+        _ => Err(Problem::parameter("lines", "`lines` must be a line or a range, such as `10-20`")),
     }
 }
 
@@ -63,7 +76,7 @@ impl HistorySlots {
     }
 }
 
-/// Lists the commits that changed a file or folder, newest first.
+/// Lists the commits that changed a file, a folder or a range of lines, newest first.
 ///
 /// A page has a time limit of a few seconds, so it can be empty although older commits exist.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/history", tag = "repositories", operation_id = "file_history",
@@ -71,6 +84,7 @@ impl HistorySlots {
     (status = 200, body = FileHistory),
     (status = 400),
     (status = 404),
+    (status = 422, description = "The file is too large to follow its lines"),
     ForwardingErrors,
 ))]
 pub(crate) async fn history(
@@ -84,10 +98,16 @@ pub(crate) async fn history(
         .filter(|path| !path.is_empty())
         .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
     let limit = limit_of(parameters.limit)?;
+    let lines = parameters.lines.as_deref().map(parse_lines).transpose()?;
     let _permit = histories.take(&call.caller).await?;
-    let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
-    let log = repository.file_log(revision, file, parameters.cursor, limit);
-    Ok(Json(log.await?.into()))
+    let revision = parameters.rev.as_deref();
+    let cursor = parameters.cursor;
+    let follows = parameters.follow == Some(true);
+    let log = match lines {
+        Some(lines) => repository.line_log(revision, (&*path, lines), cursor, limit).await?,
+        None => repository.file_log(revision, (&*path, follows), cursor, limit).await?,
+    };
+    Ok(Json(log.into()))
 }
 
 /// Shows the commit of each line of a file, across renames, within a time limit of a few seconds.

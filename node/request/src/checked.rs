@@ -4,6 +4,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the permission is checked here")]
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use aeterna_access::{Action, Actor};
@@ -114,6 +115,8 @@ impl CheckedRepository {
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;
         fn submodules(revision: Option<&str>, limit: usize) -> Vec<(DeclaredSubmodule, String)>;
         fn file_log(revision: Option<&str>, file: (&[u8], bool), cursor: Option<String>, limit: usize)
+            -> FileLog;
+        fn line_log(revision: Option<&str>, lines: (&[u8], Range<u32>), cursor: Option<String>, limit: usize)
             -> FileLog;
         fn blame(revision: Option<&str>, path: &[u8]) -> Blame;
         fn commit(revision: Option<&str>) -> CommitDetails;

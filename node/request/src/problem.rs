@@ -330,6 +330,7 @@ fn status_for_code(code: &str) -> StatusCode {
         "repository-not-found"
         | "revision-not-indexed"
         | "path-not-found"
+        | "line-not-found"
         | "credential-not-found"
         | "request-not-found" => StatusCode::NOT_FOUND,
         "policy-conflict"

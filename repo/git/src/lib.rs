@@ -41,6 +41,7 @@ pub use commits::commit_log::{CommitLog, Divergence};
 pub use commits::file_log::{FileLog, PathCommit, file_log};
 pub use commits::history::{File, LastChanges, LastChangesQuery, last_changes};
 pub use commits::removal::{Removal, RemovalSearch, find_removal};
+pub use commits::line_log::{FollowedLines, line_log};
 pub use fetching::fetch::{FetchContext, Fetched, MirrorPaths, fetch};
 pub use fetching::login::Remote;
 pub use fetching::own_files::OwnFiles;
@@ -69,6 +70,7 @@ pub use self::{
     commits::history::new_changes,
     commits::ignored_commits::ignored_commits,
     commits::lineage::Lineage,
+    commits::path_log::path_log,
     fetching::fetch::{WantedRefs, check, has_changed, remove_folder, usable},
     fetching::local::LocalSource,
     fetching::pinned::drop_excluded_pins,
@@ -86,8 +88,8 @@ pub use self::{
     store::objects::object_id,
     store::refs::HEAD_REF,
     store::tips::{Tip, Tips, committed_at},
-    trees::changes::{Side, changed_files},
+    trees::changes::Side,
     trees::patch::patch,
-    trees::renames::find_renames,
+    trees::path_diff::{PathDiff, path_diff},
     trees::submodules::{DeclaredSubmodule, cloned_from, declared_submodules},
 };

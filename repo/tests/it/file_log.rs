@@ -12,7 +12,10 @@ use crate::support::{MirrorFolder, Origin};
 
 const TEXT: &str = "dir/text";
 
-fn with_trees<T>(origin: &Origin, read: impl FnOnce(&mut Trees<'_, '_>, ObjectId) -> T) -> T {
+pub(crate) fn with_trees<T>(
+    origin: &Origin,
+    read: impl FnOnce(&mut Trees<'_, '_>, ObjectId) -> T,
+) -> T {
     let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();
     let objects = fetched.mirror.objects(1 << 20).unwrap();
@@ -37,7 +40,7 @@ fn commits(blame: &Blame) -> Vec<Option<String>> {
     lines
 }
 
-fn soon() -> Instant {
+pub(crate) fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }
 

@@ -34,6 +34,7 @@ mod manager;
 mod many_tags;
 mod mirror_upkeep;
 mod mirrors;
+mod narrowed_logs;
 mod paging;
 mod partitions;
 mod parts;

@@ -172,7 +172,7 @@ impl BlameWalk {
 }
 
 /// Cached texts of versions, converted to UTF-8 if their encoding is known.
-struct Texts {
+pub(super) struct Texts {
     /// By the id of the content, and of the commit if its attributes can change the text.
     kept: LruCache<(ObjectId, Option<ObjectId>), Rc<Vec<u8>>, RandomState>,
 }
@@ -184,7 +184,7 @@ impl Default for Texts {
 }
 
 impl Texts {
-    fn read(
+    pub(super) fn read(
         &mut self,
         trees: &mut Trees<'_, '_>,
         version: &Version,

@@ -16,8 +16,8 @@ const MAX_WALKED: usize = 500_000;
 /// Number of extra commits that are read to tolerate clock skew in commit times.
 const SPARE_COMMITS: usize = 100;
 
-const IN_HEAD: u8 = 1;
-const IN_BASE: u8 = 2;
+pub(super) const IN_HEAD: u8 = 1;
+pub(super) const IN_BASE: u8 = 2;
 const IN_BOTH: u8 = IN_HEAD | IN_BASE;
 /// Marks the ancestors of a commit that is in both histories.
 const BELOW_COMMON: u8 = 4;
@@ -91,28 +91,28 @@ pub fn commit_log(
     Ok(Some(log))
 }
 
-fn is_over(steps: usize, until: Instant) -> bool {
+pub(super) fn is_over(steps: usize, until: Instant) -> bool {
     steps >= MAX_WALKED || (steps + 1).is_multiple_of(COMMITS_PER_CHECK) && Instant::now() >= until
 }
 
 /// Marks each commit as reachable from the head, the base or both, down to the common ancestors.
 #[derive(Default)]
-struct Marks {
+pub(super) struct Marks {
     commits: HashMap<ObjectId, (Node, u8)>,
     /// Commits whose marks have not been propagated to their parents yet, each with its marks when it was queued.
     queue: BinaryHeap<(i64, ObjectId, u8)>,
     /// Number of queued commits that are not marked [`BELOW_COMMON`].
     open: usize,
-    is_cut_off: bool,
+    pub(super) is_cut_off: bool,
 }
 
 impl Marks {
-    fn of(&self, id: &ObjectId) -> u8 {
+    pub(super) fn of(&self, id: &ObjectId) -> u8 {
         self.commits.get(id).map_or(0, |(_, marks)| *marks)
     }
 
     /// Propagates the marks. Returns `false` if the deadline passes or there are too many commits.
-    fn spread(
+    pub(super) fn spread(
         &mut self,
         trees: &mut Trees<'_, '_>,
         (head, base): (ObjectId, ObjectId),
@@ -164,7 +164,7 @@ impl Marks {
         Ok(())
     }
 
-    fn divergence(&self, base: ObjectId) -> Divergence {
+    pub(super) fn divergence(&self, base: ObjectId) -> Divergence {
         let with = |wanted: u8| self.commits.iter().filter(move |(_, (_, marks))| *marks == wanted);
         let newest = with(IN_BOTH).max_by_key(|(id, (commit, _))| (commit.seconds, **id));
         Divergence {

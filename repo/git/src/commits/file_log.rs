@@ -1,6 +1,7 @@
 //! Lists the commits that changed a file, newest first, like `git log --follow -- PATH`.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Instant;
 
@@ -31,6 +32,8 @@ pub struct PathCommit {
     pub renamed_from: Option<Vec<u8>>,
     pub is_deleted: bool,
     pub is_folder: bool,
+    /// In the history of a range of lines, their span in this commit, counted from 0.
+    pub lines: Option<Range<u32>>,
 }
 
 pub(crate) type Position = (ObjectId, Rc<[u8]>);
@@ -167,6 +170,7 @@ pub fn file_log(
                 renamed_from: former.map(|parent| parent.path.to_vec()),
                 is_deleted: entry.is_none(),
                 is_folder: matches!(entry, Some((EntryKind::Tree, _))),
+                lines: None,
             });
         }
         queue.extend(parents.into_iter().filter(|parent| seen.insert(parent.position())));
@@ -176,7 +180,7 @@ pub fn file_log(
 }
 
 /// Returns a commit's id. If the file had a different path in that commit, appends a dash and that path in hex.
-fn cursor_part(version: Version, path: &[u8]) -> String {
+pub(super) fn cursor_part(version: Version, path: &[u8]) -> String {
     let mut part = version.about.id;
     if *version.path != *path {
         part.push('-');

@@ -10,5 +10,7 @@ pub(crate) mod commit_log;
 pub(crate) mod file_log;
 pub(crate) mod history;
 pub(crate) mod ignored_commits;
+pub(crate) mod line_log;
 pub(crate) mod lineage;
 pub(crate) mod removal;
+pub(crate) mod path_log;

@@ -35,7 +35,7 @@ impl Change {
 
 /// Returns the changes sorted by path, and whether the list is complete. It is incomplete if a limit was reached or a
 /// folder is damaged. Without `old`, every file is new.
-pub fn changed_files(
+pub(crate) fn changed_files(
     trees: &mut Trees<'_, '_>,
     old: Option<ObjectId>,
     new: ObjectId,
@@ -43,11 +43,31 @@ pub fn changed_files(
     changed_files_visiting(trees, old, new, &mut |_| ())
 }
 
+/// Like [`changed_files`], for the file or folder at a path. Only the folders above and below it are read.
+pub(crate) fn changed_files_within(
+    trees: &mut Trees<'_, '_>,
+    old: Option<ObjectId>,
+    new: ObjectId,
+    path: &[u8],
+) -> Result<(Vec<Change>, bool), GitError> {
+    compare(trees, old, new, path, &mut |_| ())
+}
+
 /// Like [`changed_files`], and calls `visit` with each tree that it reads.
 pub(crate) fn changed_files_visiting(
     trees: &mut Trees<'_, '_>,
     old: Option<ObjectId>,
     new: ObjectId,
+    visit: &mut dyn FnMut(ObjectId),
+) -> Result<(Vec<Change>, bool), GitError> {
+    compare(trees, old, new, b"", visit)
+}
+
+fn compare(
+    trees: &mut Trees<'_, '_>,
+    old: Option<ObjectId>,
+    new: ObjectId,
+    wanted: &[u8],
     visit: &mut dyn FnMut(ObjectId),
 ) -> Result<(Vec<Change>, bool), GitError> {
     let (mut changes, mut is_complete) = (Vec::new(), true);
@@ -62,6 +82,10 @@ pub(crate) fn changed_files_visiting(
         compared += count;
         for (name, before, after) in merged(&old, &new).filter(|(_, old, new)| old != new) {
             let path = join(&folder, name);
+            let is_wanted = is_within(&path, wanted);
+            if !is_wanted && !is_within(wanted, &path) {
+                continue;
+            }
             path_bytes += path.len();
             if changes.len() + folders.len() >= MAX_CHANGED_FILES
                 || compared > MAX_COMPARED_ENTRIES
@@ -71,7 +95,7 @@ pub(crate) fn changed_files_visiting(
                 break 'folders;
             }
             let (old, new) = (file(&path, before), file(&path, after));
-            if old.is_some() || new.is_some() {
+            if is_wanted && (old.is_some() || new.is_some()) {
                 changes.push(Change { old, new, similarity: None });
             }
             let (old, new) = (tree(before), tree(after));
@@ -82,6 +106,12 @@ pub(crate) fn changed_files_visiting(
     }
     changes.sort_by(|a, b| a.path().cmp(b.path()));
     Ok((changes, is_complete))
+}
+
+/// Whether a path equals `folder` or lies below it. The root is the empty path.
+fn is_within(path: &[u8], folder: &[u8]) -> bool {
+    let rest = path.strip_prefix(folder);
+    folder.is_empty() || matches!(rest, Some([] | [b'/', ..]))
 }
 
 /// Like [`Trees::differing_entries`], for folders that may exist on one side only.

@@ -4,6 +4,7 @@ pub(crate) mod changes;
 pub(crate) mod encodings;
 pub(crate) mod line_diff;
 pub(crate) mod patch;
+pub(crate) mod path_diff;
 pub(crate) mod remerge;
 pub(crate) mod renames;
 pub(crate) mod source;

@@ -25,7 +25,7 @@ const MAX_COMPARED_PIECES: usize = 200_000_000;
 
 /// Joins the deletion and addition of each renamed file into one change. Returns `false` if a limit
 /// may have hidden renames.
-pub fn find_renames(
+pub(crate) fn find_renames(
     trees: &mut Trees<'_, '_>,
     changes: &mut Vec<Change>,
 ) -> Result<bool, GitError> {

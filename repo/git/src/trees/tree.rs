@@ -352,26 +352,35 @@ impl<'r, 'a> Trees<'r, 'a> {
             if at.kind != EntryKind::Tree {
                 return Ok(None);
             }
-            let entries = self.folder(&at.id)?;
-            match find_entry(&entries, name) {
-                Some(entry) => at = *entry,
+            match self.child(&at.id, name)? {
+                Some(entry) => at = entry,
                 None => return Ok(None),
             }
         }
         Ok(Some((at.kind, at.id)))
     }
 
+    /// Walks of the history call this for every commit, so it neither copies nor sorts the folder's names.
+    fn child(&mut self, folder: &oid, name: &[u8]) -> Result<Option<Entry>, GitError> {
+        if !self.read_tree(folder)? {
+            return Err(damaged_folder(folder));
+        }
+        let entries = parsed(&self.buffer, folder).ok_or_else(|| damaged_folder(folder))?;
+        let found = entries.into_iter().find(|entry| entry.filename == name);
+        Ok(found.map(|entry| Entry { kind: entry.mode.kind(), id: entry.oid.to_owned() }))
+    }
+
     pub fn children(
         &mut self,
         tree: &oid,
     ) -> Result<Vec<(Vec<u8>, EntryKind, ObjectId)>, GitError> {
-        let entries = self.folder(tree)?;
+        let entries = self.entries(tree)?.ok_or_else(|| damaged_folder(tree))?;
         Ok(entries.into_iter().map(|(name, entry)| (name, entry.kind, entry.id)).collect())
     }
+}
 
-    fn folder(&mut self, id: &oid) -> Result<Entries, GitError> {
-        self.entries(id)?.ok_or_else(|| unreadable(id, "the folder is missing or damaged"))
-    }
+fn damaged_folder(id: &oid) -> GitError {
+    unreadable(id, "the folder is missing or damaged")
 }
 
 fn parsed<'t>(tree: &'t [u8], id: &oid) -> Option<Vec<EntryRef<'t>>> {

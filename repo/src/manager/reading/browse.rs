@@ -1,5 +1,6 @@
 //! Reads files, folders and their history from the mirror, and files from the index while the mirror is missing.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,8 +11,8 @@ use gix::objs::tree::EntryKind;
 
 use super::revisions::{Resolved, Revisions, indexed, unknown};
 use crate::git::{
-    Blame, BlameWalk, DeclaredEncodings, FileLog, GitError, MAX_BLAMED_BYTES, Mirror, Trees,
-    file_log, ignored_commits, parse_cursor,
+    Blame, BlameWalk, DeclaredEncodings, FileLog, FollowedLines, GitError, MAX_BLAMED_BYTES,
+    Mirror, Trees, file_log, ignored_commits, line_log, parse_cursor,
 };
 use crate::manager::model::types::{FileContent, TreeEntry, TreeKind};
 use crate::manager::model::validation::{check_path, shortened};
@@ -27,7 +28,7 @@ pub(crate) struct ReadRequest {
     inner: Arc<Inner>,
     pub(super) repository: Repository,
     revision: Option<String>,
-    path: Vec<u8>,
+    pub(super) path: Vec<u8>,
 }
 
 impl ReadRequest {
@@ -97,6 +98,22 @@ impl ReadRequest {
         let root = trees.tree_of(&at.commit)?;
         let found = trees.lookup(&root, &self.path)?.map(|(kind, id)| (tree_kind(kind), id));
         found.ok_or_else(|| self.not_found(&at.name))
+    }
+
+    /// Fails if neither the revision nor the base has the path, so that a mistyped path does not pass for unchanged.
+    pub(super) fn require_path(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        at: &Resolved,
+        base: Option<ObjectId>,
+    ) -> Result<(), ManagerError> {
+        for commit in [at.commit].into_iter().chain(base) {
+            let root = trees.tree_of(&commit)?;
+            if trees.lookup(&root, &self.path)?.is_some() {
+                return Ok(());
+            }
+        }
+        Err(self.not_found(&at.name))
     }
 
     fn not_found(&self, revision: &str) -> ManagerError {
@@ -195,11 +212,7 @@ impl ReadRequest {
                 Some(cursor) => {
                     let from =
                         parse_cursor(cursor, &self.path).ok_or(ManagerError::InvalidCursor)?;
-                    // Cursors come from callers, so check that their commits may be read.
-                    let ids = from.iter().map(|(id, _)| *id).filter(|id| revisions.objects.has(id));
-                    if revisions.readable(ids.collect())?.len() < from.len() {
-                        return Err(ManagerError::InvalidCursor);
-                    }
+                    check_cursor(revisions, from.iter().map(|(id, _)| *id).collect())?;
                     from
                 }
                 None => {
@@ -215,12 +228,52 @@ impl ReadRequest {
         })
     }
 
+    /// Like [`Self::log`], for lines of a file, counted from 0.
+    pub(crate) fn line_log(
+        &self,
+        lines: Range<u32>,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<FileLog, ManagerError> {
+        self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
+            let from = match cursor {
+                Some(cursor) => {
+                    let from = FollowedLines::from_cursor(cursor, &self.path)
+                        .ok_or(ManagerError::InvalidCursor)?;
+                    check_cursor(revisions, from.iter().map(|lines| lines.commit).collect())?;
+                    from
+                }
+                None => {
+                    self.require_comparable_file(trees, &at)?;
+                    let line = lines.start.saturating_add(1);
+                    let missing = || ManagerError::LineNotFound { path: self.display_path(), line };
+                    let start = FollowedLines::new(trees, at.commit, &self.path, lines)?;
+                    vec![start.ok_or_else(missing)?]
+                }
+            };
+            let until = Instant::now() + HISTORY_DEADLINE;
+            let mut log = line_log(trees, &self.path, from, limit, until)?;
+            revisions
+                .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.commit.author))?;
+            Ok(log)
+        })
+    }
+
+    fn require_comparable_file(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        at: &Resolved,
+    ) -> Result<(), ManagerError> {
+        let (_, id) = self.file_entry(trees, at)?;
+        match trees.size(&id) {
+            Some(size) if size > MAX_BLAMED_BYTES => Err(self.too_large(size, MAX_BLAMED_BYTES)),
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) fn blame(&self) -> Result<Blame, ManagerError> {
         self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
-            let (_, id) = self.file_entry(trees, &at)?;
-            if let Some(size) = trees.size(&id).filter(|size| *size > MAX_BLAMED_BYTES) {
-                return Err(self.too_large(size, MAX_BLAMED_BYTES));
-            }
+            self.require_comparable_file(trees, &at)?;
             let until = Instant::now() + HISTORY_DEADLINE;
             let lists: Vec<ObjectId> =
                 revisions.main_commit().into_iter().chain([at.commit]).collect();
@@ -258,6 +311,16 @@ impl ReadRequest {
             Ok(entries.collect())
         })
     }
+}
+
+/// Cursors come from callers, so this checks that their commits may be read.
+fn check_cursor(revisions: &Revisions<'_>, commits: Vec<ObjectId>) -> Result<(), ManagerError> {
+    let count = commits.len();
+    let stored = commits.into_iter().filter(|id| revisions.objects.has(id));
+    if revisions.readable(stored.collect())?.len() < count {
+        return Err(ManagerError::InvalidCursor);
+    }
+    Ok(())
 }
 
 /// Reads a file from the mirror, or from the index if the mirror has not arrived.

@@ -9,8 +9,8 @@ use gix::hash::ObjectId;
 use super::browse::{HISTORY_CACHE_BYTES, tree_entry, unreadable};
 use super::revisions::{Revisions, unknown};
 use crate::git::{
-    CommitDetails, CommitLog, DiffEncodings, Patch, Side, Trees, changed_files, commit_log,
-    details, find_renames, node, patch,
+    CommitDetails, CommitLog, DiffEncodings, Patch, PathDiff, Side, Trees, commit_log, details,
+    node, patch, path_diff, path_log,
 };
 use crate::manager::model::types::TreeEntry;
 use crate::manager::requests::operations::Operations;
@@ -28,6 +28,8 @@ pub struct Comparison {
     /// The newer revision; `None` means the default branch.
     pub revision: Option<String>,
     pub base: Option<String>,
+    /// The file or folder whose commits or changes are wanted; empty for the whole repository.
+    pub path: Vec<u8>,
     pub offset: usize,
     pub limit: usize,
 }
@@ -86,13 +88,20 @@ impl Operations<'_> {
         id: RepositoryId,
         wanted: Comparison,
     ) -> Result<CommitLog, ManagerError> {
-        let reading = self.prepare_read(id, wanted.revision.as_deref(), b"").await?;
+        let reading = self.prepare_read(id, wanted.revision.as_deref(), &wanted.path).await?;
         blocking::run("commits", move || {
             reading.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
                 let ends = (at.commit, base_of(&wanted, revisions)?);
                 let until = Instant::now() + LOG_DEADLINE;
-                let log = commit_log(trees, ends, (wanted.offset, wanted.limit), until)?;
+                let page = (wanted.offset, wanted.limit);
+                let log = match reading.path.as_slice() {
+                    [] => commit_log(trees, ends, page, until)?,
+                    path => path_log(trees, ends, path, page, until)?,
+                };
                 let mut log = log.ok_or(ManagerError::TooManyCommits)?;
+                if log.commits.is_empty() && wanted.offset == 0 {
+                    reading.require_path(trees, &at, ends.1)?;
+                }
                 revisions
                     .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.author))?;
                 Ok(log)
@@ -109,14 +118,18 @@ impl Operations<'_> {
         wanted: Comparison,
         with_patches: bool,
     ) -> Result<Diff, ManagerError> {
-        let reading = self.prepare_read(id, wanted.revision.as_deref(), b"").await?;
+        let reading = self.prepare_read(id, wanted.revision.as_deref(), &wanted.path).await?;
         let diff = blocking::run("diff", move || {
             reading.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
                 let base = match base_of(&wanted, revisions)? {
                     Some(base) => Some(base),
                     None => first_parent(trees, revisions, at.commit)?,
                 };
-                diff(trees, (at.commit, base), &wanted, with_patches)
+                let diff = diff(trees, (at.commit, base), &reading.path, &wanted, with_patches)?;
+                if diff.file_count == 0 {
+                    reading.require_path(trees, &at, base)?;
+                }
+                Ok(diff)
             })
         })
         .await?;
@@ -150,13 +163,13 @@ fn first_parent(
 fn diff(
     trees: &mut Trees<'_, '_>,
     (commit, base): (ObjectId, Option<ObjectId>),
+    path: &[u8],
     wanted: &Comparison,
     with_patches: bool,
 ) -> Result<Diff, ManagerError> {
     let old = base.map(|base| trees.tree_of(&base)).transpose()?;
     let new = trees.tree_of(&commit)?;
-    let (mut changes, has_all_files) = changed_files(trees, old, new)?;
-    let has_all_renames = find_renames(trees, &mut changes)?;
+    let PathDiff { changes, has_all_files, has_all_renames } = path_diff(trees, old, new, path)?;
     let file_count = changes.len();
     let mut encodings = DiffEncodings::new(old, new);
     let until = Instant::now() + PAGE_DEADLINE;

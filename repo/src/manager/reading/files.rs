@@ -1,5 +1,7 @@
 //! Reads the files of a repository and their history on behalf of a caller.
 
+use std::ops::Range;
+
 use aeterna_index::{OmittedChange, RepositoryId};
 use aeterna_repo_boxed::boxed;
 
@@ -98,6 +100,19 @@ impl Operations<'_> {
         let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("history", move || reading.log(follows_renames, cursor.as_deref(), limit))
             .await
+    }
+
+    /// Like [`Self::file_log`], for the commits that changed some lines of a file. The lines are counted from 0.
+    pub async fn line_log(
+        &self,
+        id: RepositoryId,
+        revision: Option<&str>,
+        (path, lines): (&[u8], Range<u32>),
+        cursor: Option<String>,
+        limit: usize,
+    ) -> Result<FileLog, ManagerError> {
+        let reading = self.prepare_read(id, revision, path).await?;
+        blocking::run("history", move || reading.line_log(lines, cursor.as_deref(), limit)).await
     }
 
     /// Returns the commit that last changed each line of a file. The history walk stops after a few seconds, so the
