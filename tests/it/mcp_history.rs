@@ -32,8 +32,16 @@ fn an_agent_reads_why_a_line_has_changed() {
         assert_eq!(rest, format!("{message}\nnotes.txt (added)\n@@ -0 +1 @@\n+three\n{patch}"));
 
         let part = agent.call("commit", &json!({"path": "src", "base": first})).unwrap();
-        let title = format!("owner/shop {first}..{data}: 2 commits");
-        assert_eq!(part, format!("{title}\n{patch}\nNote: other changed files: 13"));
+        let title = format!("owner/shop {first}..{data}: 1 commits in src\n{lower} ");
+        assert!(part.starts_with(&title), "{part}");
+        assert!(part.ends_with(&format!(": Lower the limit\n{patch}")), "{part}");
+
+        let lines = json!({"file": "owner/shop:src/limit.py", "lines": "2", "commits": "all"});
+        let history = agent.call("blame", &lines).unwrap();
+        let rows = Vec::from_iter(history.lines());
+        assert_eq!(rows.len(), 3, "{history}");
+        assert!(rows[1].starts_with(&lower) && rows[2].starts_with(&first), "{history}");
+        assert!(rows[1].ends_with("Lower the limit (lines 2-2)"), "{history}");
 
         let blame = agent.call("blame", &json!({"file": "src/limit.py"})).unwrap();
         let rows = Vec::from_iter(blame.lines());

@@ -65,6 +65,11 @@ impl HistoryCall {
         self.parameters.extend(value.map(|value| (name, value.to_string())));
         self
     }
+
+    /// Leaves out the path of the root, since servers of 0.6.0 refuse a path in comparisons.
+    pub(crate) fn within(self, path: &str) -> Self {
+        self.with("path", Some(path).filter(|path| !path.is_empty()))
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use super::patch;
 use super::rows::{one_line, short_line};
 use super::tools::Arguments;
 
-/// Maximum number of changed files that are listed or compared with a path, and how many are requested at once.
+/// Maximum number of changed files that are listed, and how many are requested at once.
 const MAX_FILES: usize = 20_000;
 const NAMES_AT_ONCE: usize = 1_000;
 /// Number of files whose lines are requested at once.
@@ -68,12 +68,14 @@ impl Sides<'_> {
     async fn diff(
         &self,
         api: &impl Api,
+        path: &str,
         detail: &str,
         offset: usize,
         limit: usize,
     ) -> Result<Diff, Failure> {
         let call = HistoryCall::new(self.repository, "diff", Some(&self.commit))
             .with("base", self.base.as_deref())
+            .within(path)
             .with("detail", Some(detail))
             .with("offset", Some(offset))
             .with("limit", Some(limit));
@@ -90,8 +92,8 @@ pub(crate) async fn commit(
     let (sides, head) = match revisions(arguments) {
         (None, revision) => of_commit(api, &repository, revision).await?,
         (Some(base), revision) => {
-            let commits = if path.is_empty() { arguments.tokens() / TOKENS_PER_COMMIT } else { 0 };
-            of_comparison(api, &repository, (base, revision), commits).await?
+            let commits = arguments.tokens() / TOKENS_PER_COMMIT;
+            of_comparison(api, &repository, (base, revision), &path, commits).await?
         }
     };
     let base = sides.base.as_deref().unwrap_or_default();
@@ -112,14 +114,12 @@ pub(crate) async fn commit(
         }
     }
     let (mut first, mut fetched) = (0, Vec::new());
-    for (done, (index, _)) in files.iter().enumerate().skip(from.results.saturating_sub(first_file))
-    {
-        if *index >= first + fetched.len() {
-            let next = files[done..].iter().take(PATCHES_AT_ONCE).zip(*index..);
-            let adjacent = next.take_while(|((one, _), expected)| one == expected).count();
-            (first, fetched) = (*index, sides.diff(api, "hunks", *index, adjacent).await?.files);
+    for done in from.results.saturating_sub(first_file)..files.len() {
+        if done >= first + fetched.len() {
+            first = done;
+            fetched = sides.diff(api, &path, "hunks", done, PATCHES_AT_ONCE).await?.files;
         }
-        let file = fetched.get(index - first).ok_or_else(outdated)?;
+        let file = fetched.get(done - first).ok_or_else(outdated)?;
         let part = first_file + done;
         if let Some(rows) = answer.add(patch::group(file, files.len() == 1), skipped(part)) {
             return Ok(cut(answer, done, part, rows));
@@ -155,74 +155,76 @@ async fn of_comparison<'a>(
     api: &impl Api,
     repository: &'a str,
     (base, revision): (&str, Option<&str>),
+    path: &str,
     listed: u64,
 ) -> Result<(Sides<'a>, Group<Vec<Row>>), Failure> {
-    let call = HistoryCall::new(repository, "commits", revision).with("base", Some(base));
-    let list: CommitList = ask(api, Call::History(call.with("limit", Some(listed.max(1))))).await?;
+    let call = HistoryCall::new(repository, "commits", revision)
+        .with("base", Some(base))
+        .within(path)
+        .with("limit", Some(listed.max(1)));
+    let list: CommitList = ask(api, Call::History(call)).await?;
     let Some(apart) = list.divergence else {
         return Err(Failure("the server cannot compare revisions; upgrade it".to_owned()));
     };
     let (old, new) = (short_commit(&apart.base), short_commit(&list.commit));
     let count = if list.cut_off { format!("{}+", apart.ahead) } else { apart.ahead.to_string() };
     let mut title = format!("{repository} {old}..{new}: {count} commits");
+    if !path.is_empty() {
+        title.push_str(&format!(" in {}", one_line(path)));
+    }
     if apart.behind > 0 {
         title.push_str(&format!(", and {} only in the base", apart.behind));
     }
-    let ancestor = apart.merge_base.filter(|_| apart.ahead > 0 && apart.behind > 0);
+    let ancestor = apart.merge_base.filter(|id| *id != apart.base && *id != list.commit);
     if let Some(ancestor) = &ancestor {
         title.push_str(&format!("; changes since {}, which both have", short_commit(ancestor)));
     }
-    let mut rows = Vec::new();
-    if listed > 0 {
-        rows.extend(list.commits.iter().map(summary).map(Row::plain));
-        if let older @ 1.. = apart.ahead.saturating_sub(rows.len()) {
-            rows.push(Row::plain(format!("+{older} older commits: raise `tokens` for more")));
-        }
+    let mut rows = Vec::from_iter(list.commits.iter().map(summary).map(Row::plain));
+    if let older @ 1.. = apart.ahead.saturating_sub(rows.len()) {
+        rows.push(Row::plain(format!("+{older} older commits: raise `tokens` for more")));
     }
     let sides = Sides { repository, commit: list.commit, base: ancestor.or(Some(apart.base)) };
     Ok((sides, Group { title, rows }))
 }
 
-/// Returns the changed files at or below a path, each with its position among all changed files.
+/// Returns the changed files at or below a path.
 async fn changed_files(
     api: &impl Api,
     sides: &Sides<'_>,
     path: &str,
     answer: &mut Answer,
-) -> Result<Vec<(usize, ChangedFile)>, Failure> {
+) -> Result<Vec<ChangedFile>, Failure> {
     let (mut files, mut offset) = (Vec::new(), 0);
-    let total = loop {
-        let page = sides.diff(api, "names", offset, NAMES_AT_ONCE).await?;
+    loop {
+        let page = sides.diff(api, path, "names", offset, NAMES_AT_ONCE).await?;
         if page.files_cut {
             answer.gap("some changed files are not listed".to_owned());
         }
         if page.renames_cut {
             answer.note("renamed files may be shown as deleted and added".to_owned());
         }
-        files.extend((offset..).zip(page.files).filter(|(_, file)| patch::is_within(file, path)));
+        files.extend(page.files);
         match page.next_offset.filter(|next| *next > offset) {
             Some(next) if next < MAX_FILES => offset = next,
             Some(next) => {
                 answer.gap(format!("only {next} of {} changed files were read", page.file_count));
-                break page.file_count;
+                break;
             }
-            None => break page.file_count,
+            None => break,
         }
-    };
-    match total - files.len().min(total) {
-        _ if total == 0 => answer.note("no file has changed".to_owned()),
-        _ if files.is_empty() => answer.note(format!("none of {total} changed files is in {path}")),
-        others @ 1.. if !path.is_empty() => answer.note(format!("other changed files: {others}")),
-        _ => {}
+    }
+    if files.is_empty() {
+        let place = if path.is_empty() { String::new() } else { format!(" in {path}") };
+        answer.note(format!("no file has changed{place}"));
     }
     Ok(files)
 }
 
-fn names(files: &[(usize, ChangedFile)]) -> Option<Group<Vec<Row>>> {
+fn names(files: &[ChangedFile]) -> Option<Group<Vec<Row>>> {
     if files.len() <= FEW_FILES {
         return None;
     }
-    let all = Vec::from_iter(files.iter().map(|(_, file)| patch::path(file)));
+    let all = Vec::from_iter(files.iter().map(patch::path));
     Some(Group { title: format!("{} files:", all.len()), rows: by_folder(&all) })
 }
 

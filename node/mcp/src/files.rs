@@ -98,7 +98,7 @@ pub(crate) struct Excerpt {
     name: String,
     pub title: String,
     pub version: Digest,
-    range: RangeInclusive<usize>,
+    pub range: RangeInclusive<usize>,
 }
 
 impl Excerpt {

@@ -41,6 +41,7 @@ mod definitions;
 mod files;
 mod follow_up;
 mod gaps;
+mod line_history;
 mod listing;
 mod locate;
 mod mistyped;

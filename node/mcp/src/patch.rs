@@ -12,12 +12,6 @@ pub(crate) fn path(file: &ChangedFile) -> &str {
     file.new.as_ref().or(file.old.as_ref()).map_or("", |entry| &entry.path)
 }
 
-/// Whether a file is or was at a path, or below it.
-pub(crate) fn is_within(file: &ChangedFile, path: &str) -> bool {
-    let mut rests = file.new.iter().chain(&file.old).filter_map(|one| one.path.strip_prefix(path));
-    path.is_empty() || rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
 /// Unless the file `is_alone` in the answer, a long patch is shortened, and that of a deleted file is left out.
 pub(crate) fn group(file: &ChangedFile, is_alone: bool) -> Group<Vec<Row>> {
     let status = match (file.status.as_str(), &file.old) {

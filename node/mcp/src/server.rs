@@ -22,6 +22,7 @@ use super::commit::{commit, revisions};
 use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
+use super::line_history::line_history;
 use super::listing::View;
 use super::locate::{Written, all_repositories, guess, locate, normal, repository_of};
 use super::mistyped::{similar_repository, suggestions};
@@ -137,6 +138,9 @@ impl<A: Api> Tools<A> {
                 let read = |location, written: Option<String>, answer| async move {
                     let lines = lines.or(written.as_deref());
                     match tool.task {
+                        Task::Blame if arguments.wants_all_commits() => {
+                            line_history(api, location, lines, answer).await
+                        }
                         Task::Blame => blame(api, location, lines, answer).await,
                         _ => files::file(api, location, lines, answer).await,
                     }

@@ -82,6 +82,8 @@ const AFTER_DEFINITIONS: Argument = Argument {
 };
 const COPIES: Argument =
     Argument { name: "copies", description: "Unfold", kind: Kind::Choice(&["all"]) };
+const COMMITS: Argument =
+    Argument { name: "commits", description: "As git log -L", kind: Kind::Choice(&["all"]) };
 const ORDER: Argument = Argument {
     name: "order",
     description: "Of the history",
@@ -132,7 +134,7 @@ pub(crate) const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Read,
         name: "read",
-        description: "Read a file with line numbers",
+        description: "Read a file",
         arguments: &[FILE, LINES, REVISION, TOKENS, CURSOR],
     },
     ToolSpec {
@@ -194,9 +196,9 @@ pub(crate) const TOOLS: [ToolSpec; 8] = [
         name: "commit",
         description: "Show a commit's message and diff, or with `base` the commits and diff between two revisions",
         arguments: &[
-            text("path", "`owner/name`, or `owner/name:path` for a part"),
+            text("path", "`owner/name` or `owner/name:path`"),
             REVISION,
-            text("base", "Older revision, e.g. main~3"),
+            text("base", "E.g. main~3"),
             TOKENS,
             CURSOR,
         ],
@@ -204,8 +206,8 @@ pub(crate) const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Blame,
         name: "blame",
-        description: "Show who last changed lines, when, and in which commit",
-        arguments: &[FILE, LINES, REVISION, TOKENS, CURSOR],
+        description: "Show each line's last commit",
+        arguments: &[FILE, LINES, COMMITS, REVISION, TOKENS, CURSOR],
     },
 ];
 
@@ -332,6 +334,10 @@ impl Arguments {
     /// `then` reads the code around the matching lines, in which copies may differ.
     pub(crate) fn folds_copies(&self) -> bool {
         self.text(COPIES.name).is_none() && self.then().is_none()
+    }
+
+    pub(crate) fn wants_all_commits(&self) -> bool {
+        self.text(COMMITS.name).is_some()
     }
 
     pub(crate) fn wants_paths(&self) -> bool {
