@@ -36,6 +36,14 @@ async function journey(page) {
   await page.click('.code a[title$="Open the shop"]');
   await page.waitForSelector('h1:text-is("Open the shop")');
 
+  await page.goto(`${repository}/-/file/src/basket.rs#L4-L5`);
+  await page.click('[popovertarget="open"]');
+  await page.click('#lines-log');
+  await page.waitForSelector('h2:text-is("Commits that changed lines 4-5")');
+  await assertNoBarriers(page);
+  await page.click('.choose button');
+  await page.waitForSelector('h3:has-text("cart.rs → src/basket.rs")');
+
   await page.goto(`${repository}/-/history/src/basket.rs`);
   assert.deepEqual(await page.locator('.commits small').allTextContents(), ['renamed from src/cart.rs', 'renamed from cart.rs']);
   await page.click('.commits a:text-is("Add prices")');

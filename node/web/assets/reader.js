@@ -259,6 +259,9 @@ function markLines() {
   const [first, last] = selectedLines();
   for (let line = first; line <= last && $(`#L${line}`); line += 1) $(`#L${line}`).classList.add('on');
   linkHistory(first);
+  const log = $('#lines-log');
+  log.hidden = !first;
+  if (first) log.href = address(log.href, { lines: first === last ? first : `${first}-${last}` });
   for (const link of $$('[data-lines]')) link.hash = location.hash;
   for (const link of $$('[data-range]')) {
     link.dataset.page ??= link.href;

@@ -11,7 +11,7 @@ use aeterna_node_request::search::Purpose;
 use aeterna_query::{Qualifier, RepositoryNames, all_of};
 use askama::Template;
 use axum::http::{StatusCode, Uri};
-use axum::response::Response;
+use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
 use super::commit_message::linked;
@@ -43,9 +43,32 @@ const LISTED_COMMITS: usize = 50;
 struct Wanted {
     rev: String,
     base: String,
+    /// The file or folder to which commits and changes are restricted.
+    path: String,
+    /// `REVISION:PATH` in place of `rev` and `path`, as the form of a file's history has one field for both.
+    version: String,
     /// Whether to compare with the base itself, and not with the common ancestor.
     direct: bool,
     cursor: Option<String>,
+}
+
+impl Wanted {
+    fn revision(&self) -> &str {
+        self.version.split_once(':').map_or(self.rev.as_str(), |(revision, _)| revision)
+    }
+
+    fn path(&self) -> &str {
+        let typed = self.path.trim().trim_matches('/');
+        self.version.split_once(':').map_or(typed, |(_, path)| path)
+    }
+
+    /// Adds the path to a URL. An empty one is left out, since nodes of 0.6.0 refuse the parameter.
+    fn narrowed(&self, url: String) -> String {
+        match self.path() {
+            "" => url,
+            path => links::with(&url, &format!("path={}", links::value(path))),
+        }
+    }
 }
 
 /// Serves the pages `commit/REVISION`, `commits` and `compare` of a repository.
@@ -163,11 +186,12 @@ async fn commit_list(
     visitor: &Visitor,
     name: &str,
     (base, revision): (&str, &str),
+    wanted: &Wanted,
     (offset, limit): (u32, usize),
 ) -> Result<CommitList, Problem> {
     let asked =
         format!("/commits{}&offset={offset}&limit={limit}", revision_parameters(base, revision));
-    visitor.get(&links::api(name, &asked)).await
+    visitor.get(&links::api(name, &wanted.narrowed(asked))).await
 }
 
 #[derive(Template)]
@@ -176,6 +200,7 @@ struct CommitsPage<'a> {
     name: &'a str,
     revision: &'a str,
     base: &'a str,
+    path: &'a str,
     files: String,
     compare: String,
     commits: Vec<Row>,
@@ -189,20 +214,28 @@ async fn commits(
     wanted: Wanted,
 ) -> Result<Response, Problem> {
     let name = repository.name.as_str();
-    let (base, revision) = (wanted.base.as_str(), or_default(repository, &wanted.rev));
+    let (base, revision) = (wanted.base.as_str(), or_default(repository, wanted.revision()));
+    let path = wanted.path();
+    if base.is_empty() && !path.is_empty() {
+        // That page can continue a walk that takes too long for one request.
+        let history = links::path("history", name, path.as_bytes(), wanted.revision());
+        return Ok(Redirect::to(&history).into_response());
+    }
     let offset =
         wanted.cursor.as_deref().map_or(Ok(0), str::parse).map_err(diff::invalid_cursor)?;
-    let found = commit_list(visitor, name, (base, revision), (offset, LISTED_COMMITS)).await?;
+    let found =
+        commit_list(visitor, name, (base, revision), &wanted, (offset, LISTED_COMMITS)).await?;
     // Links to later pages use commit ids, since branches move.
     let fixed_base = found.divergence.as_ref().map_or("", |divergence| &divergence.base);
-    let fixed = link(name, "commits", fixed_base, &found.commit);
+    let fixed = wanted.narrowed(link(name, "commits", fixed_base, &found.commit));
     let next = found.next_offset.map(|offset| offset.to_string());
     let shown = CommitsPage {
         name,
         revision: short(revision, &found.commit),
         base: short(base, fixed_base),
+        path,
         files: links::path("tree", name, b"", revision),
-        compare: link(name, "compare", base, revision),
+        compare: wanted.narrowed(link(name, "compare", base, revision)),
         commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
         is_cut_off: found.cut_off,
         pages: Pages::new(&fixed, wanted.cursor.as_deref(), next.as_deref()),
@@ -248,6 +281,8 @@ struct Comparison {
 struct ComparePage<'a> {
     name: &'a str,
     fields: [Field<'a>; 2],
+    path: &'a str,
+    path_error: Option<Html>,
     is_direct: bool,
     branches: Vec<&'a str>,
     swapped: String,
@@ -260,7 +295,7 @@ async fn compare(
     wanted: Wanted,
 ) -> Result<Response, Problem> {
     let name = repository.name.as_str();
-    let (base, revision) = (wanted.base.trim(), or_default(repository, &wanted.rev));
+    let (base, revision) = (wanted.base.trim(), or_default(repository, wanted.revision()));
     let mut fields = [("base", "From", base), ("rev", "To", revision)]
         .map(|(name, label, value)| Field { name, label, value, error: None });
     let (mut commits, mut status) = (Vec::new(), StatusCode::OK);
@@ -273,10 +308,18 @@ async fn compare(
             Err(problem) => return Err(problem),
         }
     }
-    let comparison = match commits.as_slice() {
-        [base, revision] => Some(comparison(visitor, name, (base, revision), &wanted).await?),
-        _ => None,
-    };
+    let mut compared = None;
+    let mut path_error = None;
+    if let [base, revision] = commits.as_slice() {
+        match comparison(visitor, name, (base, revision), &wanted).await {
+            Ok(found) => compared = Some(found),
+            Err(problem) if is_about_path(&problem) => {
+                path_error = Some(message(problem.detail()));
+                status = problem.status();
+            }
+            Err(problem) => return Err(problem),
+        }
+    }
     let mut bytes = 0;
     let branches = repository.revisions.iter().map(|revision| revision.name.as_str());
     let branches = branches.take_while(|name| {
@@ -287,10 +330,12 @@ async fn compare(
     let shown = ComparePage {
         name,
         fields,
+        path: wanted.path(),
+        path_error,
         is_direct: wanted.direct,
         branches: branches.collect(),
-        swapped: format!("{}{direct}", link(name, "compare", revision, base)),
-        comparison,
+        swapped: format!("{}{direct}", wanted.narrowed(link(name, "compare", revision, base))),
+        comparison: compared,
     };
     frame(visitor, name, "Compare").with_status(status).send(&shown)
 }
@@ -299,26 +344,32 @@ fn is_about_revision(problem: &Problem) -> bool {
     ["revision-not-indexed", "ambiguous-revision"].contains(&problem.body().code.as_str())
 }
 
+fn is_about_path(problem: &Problem) -> bool {
+    ["path-not-found", "path-outside-repository"].contains(&problem.body().code.as_str())
+}
+
 async fn comparison(
     visitor: &Visitor,
     name: &str,
     (base, revision): (&str, &str),
     wanted: &Wanted,
 ) -> Result<Comparison, Problem> {
-    let found = commit_list(visitor, name, (base, revision), (0, COMPARED_COMMITS)).await?;
+    let found = commit_list(visitor, name, (base, revision), wanted, (0, COMPARED_COMMITS)).await?;
     let Divergence { merge_base, ahead, behind, .. } =
         found.divergence.ok_or_else(Problem::internal)?;
     let ancestor = merge_base.filter(|ancestor| !wanted.direct && ancestor != base);
     let direct = if wanted.direct { "&direct=true" } else { "" };
-    let list = format!("{}{direct}", link(name, "compare", base, revision));
-    let compared = revision_parameters(ancestor.as_deref().unwrap_or(base), revision);
+    let list = format!("{}{direct}", wanted.narrowed(link(name, "compare", base, revision)));
+    let compared =
+        wanted.narrowed(revision_parameters(ancestor.as_deref().unwrap_or(base), revision));
     let cursor = wanted.cursor.as_deref();
     let commits = found.commits.into_iter().filter(|_| cursor.is_none());
     let commits: Vec<Row> = commits.map(|commit| Row::new(name, commit)).collect();
     Ok(Comparison {
         ahead: text::exactly(ahead as u64, "commit", "commits"),
         behind: (behind > 0).then(|| text::exactly(behind as u64, "commit", "commits")),
-        all: (commits.len() < ahead).then(|| link(name, "commits", base, revision)),
+        all: (commits.len() < ahead)
+            .then(|| wanted.narrowed(link(name, "commits", base, revision))),
         commits,
         is_cut_off: found.cut_off,
         ancestor: ancestor.map(|id| (text::commit(&id).to_owned(), links::commit(name, &id))),

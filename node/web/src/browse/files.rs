@@ -60,6 +60,8 @@ pub(crate) struct FileParameters {
     /// The position of the name that is looked up.
     pub line: Option<u32>,
     pub column: Option<u32>,
+    /// The range of lines whose history is shown, such as `10-20`.
+    pub lines: String,
 }
 
 /// Serves the pages below `/r/`.
@@ -83,7 +85,7 @@ pub(crate) async fn get(
         "file" => file(&visitor, &at, &wanted.q, &View::of(&uri)?, false).await,
         "blame" => file(&visitor, &at, &wanted.q, &View::source(), true).await,
         "pull" => pull_requests::get(&visitor, &name, &path, &wanted.q).await,
-        "history" => history(&visitor, &at, cursor).await,
+        "history" => history(&visitor, &at, &wanted.lines, cursor).await,
         "last-change" if wanted.part == "line" => last_commit(&visitor, &at).await,
         "last-change" => last_change(&visitor, &at).await,
         "image" => preview::image(&visitor, &at, &View::of(&uri)?).await,

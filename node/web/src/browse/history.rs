@@ -36,6 +36,8 @@ pub(super) struct Row {
     pub renamed_from: Option<Html>,
     /// Link to the file in this commit.
     pub file: Option<String>,
+    /// The commit's id and `ID:PATH`, if the row can be chosen for a comparison.
+    pub choice: Option<(String, String)>,
 }
 
 impl Row {
@@ -53,8 +55,17 @@ impl Row {
                 .map(|path| shortened(path, MAX_SUMMARY_BYTES)),
             file: file.filter(|file| !file.deleted).map(|file| {
                 let path = links::bytes(&file.path, file.path_base64.as_deref());
-                links::path(if file.folder { "tree" } else { "file" }, name, &path, &commit.id)
+                let kind = if file.folder { "tree" } else { "file" };
+                let link = links::path(kind, name, &path, &commit.id);
+                match file.lines {
+                    Some(lines) => format!("{link}#L{}-L{}", lines.first, lines.last),
+                    None => link,
+                }
             }),
+            // A form cannot send a path that is not UTF-8.
+            choice: file
+                .filter(|file| file.path_base64.is_none())
+                .map(|file| (commit.id.clone(), format!("{}:{}", commit.id, file.path))),
         }
     }
 }
@@ -85,6 +96,10 @@ struct HistoryPage {
     /// Link to the file or folder.
     file: String,
     is_folder: bool,
+    /// The range of lines, if the history is restricted to it, and the link to the history of the whole file.
+    lines: Option<(String, String)>,
+    /// The target of the form that compares two of the commits, if there are two to choose.
+    compare: Option<String>,
     commits: Vec<Row>,
     is_cut_off: bool,
     pages: Pages,
@@ -93,22 +108,41 @@ struct HistoryPage {
 pub(super) async fn history(
     visitor: &Visitor,
     at: &Location,
+    lines: &str,
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
     let name = &at.repository;
-    let asked = links::with(&links::page_of(&at.api("/history"), cursor), "follow=true");
+    let with_lines = |link: String| {
+        if lines.is_empty() {
+            link
+        } else {
+            links::with(&link, &format!("lines={}", links::value(lines)))
+        }
+    };
+    let asked = links::page_of(&with_lines(at.api("/history")), cursor);
+    let asked = links::with(&asked, "follow=true");
     let about = links::api(name, "");
     let answers = tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let (repository, found): (Repository, FileHistory) = answers?;
     let place = Breadcrumbs::new(&repository, "history", &at.path, &at.revision);
     let is_folder =
         found.commits.first().and_then(|one| one.file.as_ref()).is_some_and(|file| file.folder);
+    let mut commits: Vec<Row> =
+        found.commits.into_iter().map(|commit| Row::new(name, commit)).collect();
+    let can_compare = commits.iter().filter(|row| row.choice.is_some()).count() > 1;
+    if !can_compare {
+        for row in &mut commits {
+            row.choice = None;
+        }
+    }
     let shown = HistoryPage {
         file: at.link(if is_folder { "tree" } else { "file" }),
         is_folder,
-        commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
+        lines: (!lines.is_empty()).then(|| (lines.to_owned(), at.link("history"))),
+        compare: can_compare.then(|| links::part_of(name, "compare")),
+        commits,
         is_cut_off: found.cut_off,
-        pages: Pages::new(&at.link("history"), cursor, found.next_cursor.as_deref()),
+        pages: Pages::new(&with_lines(at.link("history")), cursor, found.next_cursor.as_deref()),
         place,
     };
     shown.place.frame(visitor).send(&shown)
