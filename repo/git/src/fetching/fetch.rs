@@ -17,7 +17,7 @@ use super::pinned::{Pinned, PinnedFetch};
 use super::remote::{Received, RemoteClient};
 use super::selection;
 use crate::store::mirror::{Mirror, sync_folder};
-use crate::store::refs::{RefSnapshot, Selector, TAGS};
+use crate::store::refs::{RefSnapshot, Selector};
 use crate::{GitError, RemoteUrl};
 
 /// Maximum number of packs in a mirror. Each makes lookups of objects slower, and only small ones are joined.
@@ -153,23 +153,15 @@ pub fn has_changed(
             selection::check(&mut source.refs, globs, &context.location)?;
             source.refs
         }
-        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => match client.list(globs)? {
+        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => match client.poll(globs)? {
             Received::OtherFormat(_) => return Ok(true),
-            Received::Refs(refs) => select(&client, globs, refs, &|globs| client.list(globs))?.0,
+            Received::Refs(refs) => select(&client, globs, refs, &|globs| client.poll(globs))?.0,
         },
     };
     let mut before = mirror.refs()?;
     let pinned = Pinned::take_from(&mut before);
-    if !matches!(remote.url, RemoteUrl::Local(_)) {
-        if pinned.has_moved(&client)? {
-            return Ok(true);
-        }
-        // A poll does not list unselected tags, so leave them out of the comparison.
-        let selector = Selector::new(globs);
-        before.refs.retain(|name, _| {
-            now.refs.contains_key(name)
-                || name.strip_prefix(TAGS).is_none_or(|tag| selector.wants_tag(tag.into()))
-        });
+    if !matches!(remote.url, RemoteUrl::Local(_)) && pinned.has_moved(&client)? {
+        return Ok(true);
     }
     let is_same = now.refs == before.refs
         && now.head == before.head

@@ -63,6 +63,8 @@ impl Received {
 enum Request<'a> {
     /// Lists the refs that these globs select.
     List(&'a [String]),
+    /// Also lists all tags.
+    Poll(&'a [String]),
     /// Also fetches their objects, except for those in [`Answer::unfetched`].
     Fetch(&'a [String]),
     /// Fetches HEAD and the refs with these full names.
@@ -73,7 +75,7 @@ enum Request<'a> {
 
 struct Answer {
     received: Received,
-    /// All tags of the remote with their commits, after [`Request::Fetch`].
+    /// All tags of the remote with their commits, after [`Request::Poll`] and [`Request::Fetch`].
     tags: Vec<(BString, ObjectId)>,
     /// Full names of the refs whose objects are still to be fetched.
     unfetched: Vec<String>,
@@ -91,11 +93,17 @@ pub(crate) struct RemoteClient<'a> {
 impl RemoteClient<'_> {
     /// Returns all branches and tags, without their objects.
     pub(crate) fn list_all(&self) -> Result<Received, GitError> {
-        self.list(&["*", "tags/*"].map(str::to_owned))
+        let globs = ["*", "tags/*"].map(str::to_owned);
+        Ok(self.exchange(Request::List(&globs))?.received)
     }
 
-    pub(crate) fn list(&self, globs: &[String]) -> Result<Received, GitError> {
-        Ok(self.exchange(Request::List(globs))?.received)
+    /// Returns the refs that [`Self::receive`] would return if there were no new commits. Fetches nothing.
+    pub(crate) fn poll(&self, globs: &[String]) -> Result<Received, GitError> {
+        let Answer { received, tags, .. } = self.exchange(Request::Poll(globs))?;
+        let Received::Refs(mut refs) = received else { return Ok(received) };
+        // The mirror of an archived history has refs, but no objects.
+        self.add_tags(&mut refs, tags, &self.mirror.refs()?)?;
+        Ok(Received::Refs(refs))
     }
 
     pub(crate) fn reach(&self) -> Result<String, GitError> {
@@ -117,15 +125,31 @@ impl RemoteClient<'_> {
             refs.refs.extend(named.refs);
             (refs.head, refs.head_branch) = (named.head, named.head_branch);
         }
-        // Tags in the fetched history can be read as revisions, even if they are not indexed.
+        self.add_tags(&mut refs, tags, &RefSnapshot::default())?;
+        Ok(Received::Refs(refs))
+    }
+
+    /// Adds the tags that are in `known`, or whose commits the mirror has. They name revisions and releases, even if
+    /// they are not indexed.
+    fn add_tags(
+        &self,
+        refs: &mut RefSnapshot,
+        tags: Vec<(BString, ObjectId)>,
+        known: &RefSnapshot,
+    ) -> Result<(), GitError> {
+        if tags.is_empty() {
+            return Ok(());
+        }
         let objects = self.mirror.objects(1)?;
         let mut reader = objects.reader();
         let mut is_fetched = |id: &ObjectId| matches!(reader.header(id), Ok((Kind::Commit, _)));
-        let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
+        let tags = tags.into_iter().rev();
+        let tags = tags
+            .filter(|(name, commit)| known.refs.get(name) == Some(commit) || is_fetched(commit));
         for (name, commit) in tags.take(MAX_LISTED_TAGS) {
             refs.refs.entry(name).or_insert(commit);
         }
-        Ok(Received::Refs(refs))
+        Ok(())
     }
 
     /// Makes a [`Request::Exact`].
@@ -237,7 +261,7 @@ impl Fetch<'_> {
         let repository = gix::open_opts(self.mirror.path(), open)?;
         let specs = match self.request {
             Request::List(globs) => Selector::new(globs).refspecs(),
-            Request::Fetch(globs) => {
+            Request::Poll(globs) | Request::Fetch(globs) => {
                 [Selector::new(globs).refspecs(), vec![LIST_TAGS.to_owned()]].concat()
             }
             Request::FetchNamed(names) => [names, &["HEAD".to_owned()]].concat(),
@@ -266,6 +290,9 @@ impl Fetch<'_> {
             || map.mappings.is_empty()
         {
             return Ok(answer);
+        }
+        if let Request::Poll(_) = self.request {
+            return Ok(Answer { tags: peeled_tags(map), ..answer });
         }
         if let Request::Fetch(_) = self.request {
             answer.tags = peeled_tags(map);
