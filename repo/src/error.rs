@@ -87,6 +87,8 @@ pub enum ManagerError {
     AmbiguousRevision { revision: String },
     #[error("the history of {name} is still being searched for this commit; try again")]
     HistoryPending { name: String },
+    #[error("{name} has too many commits to find the tags that contain one")]
+    HistoryTooLong { name: String },
     #[error("too many commits lie between the revisions to list them; choose closer ones")]
     TooManyCommits,
     #[error("{path:?} leads out of the repository; give a path from its root, such as src/main.rs")]
@@ -157,7 +159,7 @@ impl ManagerError {
             Self::RevisionNotIndexed { .. } => "revision-not-indexed",
             Self::AmbiguousRevision { .. } => "ambiguous-revision",
             Self::HistoryPending { .. } => "history-pending",
-            Self::TooManyCommits => "too-many-commits",
+            Self::TooManyCommits | Self::HistoryTooLong { .. } => "too-many-commits",
             Self::PathOutsideRepository { .. } => "path-outside-repository",
             Self::PathNotFound { .. } => "path-not-found",
             Self::LineNotFound { .. } => "line-not-found",

@@ -66,6 +66,7 @@ pub mod pull_request_file;
 pub mod query;
 pub mod question;
 pub mod reading;
+pub mod releases;
 pub mod removal;
 pub mod report;
 pub mod repos;

@@ -63,6 +63,7 @@ pub mod operations;
 mod parts;
 mod policies;
 mod reads;
+mod releases;
 mod removal;
 mod repos;
 mod requests;
@@ -137,6 +138,7 @@ fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
         .routes(routes!(history::history))
         .routes(routes!(history::blame))
         .routes(routes!(commits::commit))
+        .routes(routes!(releases::releases))
         .routes(routes!(commits::commits))
         .routes(routes!(commits::diff))
         .route_layer(from_fn_with_state(state.clone(), to_holder));

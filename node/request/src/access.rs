@@ -100,6 +100,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos/{id}/commit", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/commits", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/diff", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/releases", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReadRepository)),
     ("POST", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReindexRepository)),
     ("DELETE", "/api/v1/repos/{id}/scip/{upload}", Requirement::For(Action::ReindexRepository)),

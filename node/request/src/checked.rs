@@ -12,7 +12,9 @@ use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::scip::Upload;
-use aeterna_repo::git::{Blame, CommitDetails, CommitLog, DeclaredSubmodule, FileLog};
+use aeterna_repo::git::{
+    Blame, CommitDetails, CommitLog, CommitReleases, DeclaredSubmodule, FileLog,
+};
 use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
     Event, ExclusionError, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
@@ -111,6 +113,7 @@ impl CheckedRepository {
         fn tag_list(part: String, limit: usize) -> Vec<aeterna_repo::git::ListedTag>;
         fn removal(revision: Option<&str>, path: &[u8]) -> aeterna_repo::git::RemovalSearch;
         fn owners(path: Vec<u8>) -> Vec<String>;
+        fn releases(commits: Vec<String>) -> Vec<CommitReleases>;
         fn file(revision: Option<&str>, path: &[u8]) -> FileContent;
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;
         fn submodules(revision: Option<&str>, limit: usize) -> Vec<(DeclaredSubmodule, String)>;

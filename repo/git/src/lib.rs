@@ -40,8 +40,10 @@ pub use commits::commit::{CommitDetails, CommitSummary};
 pub use commits::commit_log::{CommitLog, Divergence};
 pub use commits::file_log::{FileLog, PathCommit, file_log};
 pub use commits::history::{File, LastChanges, LastChangesQuery, last_changes};
-pub use commits::removal::{Removal, RemovalSearch, find_removal};
 pub use commits::line_log::{FollowedLines, line_log};
+pub use commits::release_graph::BackportRelation;
+pub use commits::releases::{CommitReleases, ReleasedCommit};
+pub use commits::removal::{Removal, RemovalSearch, find_removal};
 pub use fetching::fetch::{FetchContext, Fetched, MirrorPaths, fetch};
 pub use fetching::login::Remote;
 pub use fetching::own_files::OwnFiles;
@@ -71,6 +73,8 @@ pub use self::{
     commits::ignored_commits::ignored_commits,
     commits::lineage::Lineage,
     commits::path_log::path_log,
+    commits::release_graph::{MAX_GRAPH_COMMITS, ReleaseError, ReleaseGraph},
+    commits::releases::{ReleaseQuery, releases},
     fetching::fetch::{WantedRefs, check, has_changed, remove_folder, usable},
     fetching::local::LocalSource,
     fetching::pinned::drop_excluded_pins,

@@ -49,6 +49,7 @@ pub(super) const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/repos/{id}/history", "?path=plans.txt", ""),
     ("GET", "/api/v1/repos/{id}/blame", "?path=plans.txt", ""),
     ("GET", "/api/v1/repos/{id}/commit", "", ""),
+    ("GET", "/api/v1/repos/{id}/releases", "?commits=HEAD", ""),
     ("GET", "/api/v1/repos/{id}/commits", "?base=HEAD", ""),
     ("GET", "/api/v1/repos/{id}/diff", "?detail=contents", ""),
     ("GET", "/api/v1/repos/{id}/scip", "", ""),

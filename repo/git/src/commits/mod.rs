@@ -12,5 +12,7 @@ pub(crate) mod history;
 pub(crate) mod ignored_commits;
 pub(crate) mod line_log;
 pub(crate) mod lineage;
-pub(crate) mod removal;
 pub(crate) mod path_log;
+pub(crate) mod release_graph;
+pub(crate) mod releases;
+pub(crate) mod removal;

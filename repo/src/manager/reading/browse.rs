@@ -53,6 +53,12 @@ impl ReadRequest {
         Ok(Self { inner: Arc::clone(inner), repository, revision, path })
     }
 
+    /// For a read that needs no revision, as the default branch may not be indexed.
+    pub(super) fn at_first_revision(mut self) -> Self {
+        self.revision = self.repository.revisions.first().map(|first| first.name.clone());
+        self
+    }
+
     fn display_path(&self) -> String {
         shortened(&String::from_utf8_lossy(&self.path))
     }

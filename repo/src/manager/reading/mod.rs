@@ -6,6 +6,7 @@ mod copies;
 mod files;
 pub(super) mod past;
 pub(super) mod pushes;
+mod releases;
 mod removal;
 mod revisions;
 pub(super) mod scip;

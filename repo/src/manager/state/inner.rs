@@ -11,7 +11,6 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use super::ancestries::Ancestries;
 use super::backlog::Backlog;
 use super::batch_queues::Batches;
 use super::blames::UnfinishedBlames;
@@ -29,6 +28,7 @@ use super::query_cache::QueryCache;
 use super::rewinds::{ForgottenData, ReconciledShards};
 use super::running::RunningJobs;
 use super::shutdown::Shutdown;
+use super::walks::Walks;
 use super::watchers::Watchers;
 use crate::ManagerError;
 use crate::catalog::forge_budgets::Budgets;
@@ -36,7 +36,7 @@ use crate::catalog::{Catalog, Job};
 use crate::cold_storage::ColdStorage;
 use crate::config::ManagerConfig;
 use crate::excluded::Excluded;
-use crate::git::Git;
+use crate::git::{Ancestry, Git, ReleaseGraph};
 use crate::manager::folders::groups::Folders;
 use crate::manager::model::types::PartPlacer;
 use crate::manager::visibility::reconciler::Reconciler;
@@ -78,7 +78,8 @@ pub(crate) struct Inner {
     pub(crate) reconciled: ReconciledShards,
     pub(crate) forgotten: Mutex<ForgottenData>,
     pub(crate) mirrors_restored: Mutex<RestoredMirrors>,
-    pub(crate) ancestries: Ancestries,
+    pub(crate) ancestries: Walks<Ancestry>,
+    pub(crate) release_graphs: Walks<ReleaseGraph>,
     pub(crate) blames: UnfinishedBlames,
     pub(crate) lineages: Lineages,
     pub(crate) usage: UsageCounters,
@@ -117,7 +118,8 @@ impl Inner {
             reconciled: ReconciledShards::default(),
             forgotten: Mutex::default(),
             mirrors_restored: Mutex::default(),
-            ancestries: Ancestries::default(),
+            ancestries: Walks::default(),
+            release_graphs: Walks::default(),
             blames: UnfinishedBlames::default(),
             lineages: Lineages::default(),
             usage: UsageCounters::default(),

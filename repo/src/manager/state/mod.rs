@@ -1,6 +1,5 @@
 //! What the manager keeps in memory. Each component owns its locks, and `inner` joins them.
 
-pub(super) mod ancestries;
 pub(super) mod attempts;
 pub(super) mod backlog;
 pub(super) mod batch_queues;
@@ -26,4 +25,5 @@ pub(super) mod shutdown;
 pub(super) mod stamps;
 pub(super) mod status;
 pub(super) mod supervisor;
+mod walks;
 mod watchers;
