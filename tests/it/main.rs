@@ -87,6 +87,7 @@ mod questions;
 mod readme;
 mod redis;
 mod released;
+mod releases;
 mod remotes;
 mod replaced_secrets;
 mod repo_set;

@@ -28,7 +28,8 @@ fn an_agent_reads_why_a_line_has_changed() {
         let (title, rest) = shown.split_once('\n').unwrap();
         assert!(title.starts_with(&format!("owner/shop commit {lower} ")), "{shown}");
         let patch = "src/limit.py\n@@ -1 +1 @@\n NAME = 1\n-LIMIT = 9\n+LIMIT = 3";
-        let message = "Lower the limit\nNine attempts starved the other queues.";
+        let message = "Lower the limit\nNine attempts starved the other queues.\n\
+                       Release: no tag on this server; in main";
         assert_eq!(rest, format!("{message}\nnotes.txt (added)\n@@ -0 +1 @@\n+three\n{patch}"));
 
         let part = agent.call("commit", &json!({"path": "src", "base": first})).unwrap();

@@ -5,6 +5,7 @@ mod pipe;
 mod quotes;
 pub(crate) mod reading;
 mod related;
+mod releases;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
@@ -349,6 +350,10 @@ impl Search<'_> {
                 let (printed, next) = pipe.advance(listing, found, &query, next).await?;
                 (listing, fetched) = (printed, Some(next));
                 continue;
+            }
+            if listing.is_for_people() && query.history_kind().is_some() {
+                let commits = found.commits()?;
+                listing.set_releases(releases::lines(client, &commits).await);
             }
             listing.page(&mut found)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);

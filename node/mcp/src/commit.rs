@@ -141,7 +141,10 @@ async fn of_commit<'a>(
         let parents = Vec::from_iter(found.parents.iter().map(|parent| short_commit(parent)));
         title.push_str(&format!(" (merges {}; compared with the first)", parents.join(", ")));
     }
-    let head = Group { title: one_line(&title), rows: message(&found.message).collect() };
+    // The releases come last, so that a cursor into the message stays valid when they change.
+    let mut rows = Vec::from_iter(message(&found.message));
+    rows.extend(super::releases::rows(api, repository, &found.id).await);
+    let head = Group { title: one_line(&title), rows };
     Ok((Sides { repository, commit: found.id, base: None }, head))
 }
 

@@ -53,6 +53,7 @@ mod positions;
 mod query;
 mod question;
 mod references;
+mod releases;
 mod removed;
 mod results;
 mod rows;

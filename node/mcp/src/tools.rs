@@ -194,7 +194,7 @@ pub(crate) const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Commit,
         name: "commit",
-        description: "Show a commit's message and diff, or with `base` the commits and diff between two revisions",
+        description: "Show a commit's message, releases and diff, or with `base` the commits and diff between two revisions",
         arguments: &[
             text("path", "`owner/name` or `owner/name:path`"),
             REVISION,

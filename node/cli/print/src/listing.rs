@@ -1,6 +1,6 @@
 //! Prints the results of a search, and a summary after them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
 use aeterna_node_api::copies::describe_versions;
@@ -19,6 +19,9 @@ use super::text::printable;
 pub const PAGE: u64 = 1000;
 /// Size of the output buffer: the usual capacity of a pipe.
 const OUTPUT_BYTES: usize = 64 << 10;
+
+/// The lines that name the releases of commits, by repository and commit id.
+pub type ReleaseLines = HashMap<(String, String), Vec<String>>;
 
 pub struct Listing {
     printer: Printer<BufWriter<Stdout>>,
@@ -83,6 +86,11 @@ impl Listing {
 
     pub fn left(&self) -> Option<u64> {
         self.limit.map(|limit| (limit - self.shown).min(PAGE))
+    }
+
+    /// Sets the lines that follow the headings of the commits on the next page.
+    pub fn set_releases(&mut self, releases: ReleaseLines) {
+        self.printer.releases = releases;
     }
 
     pub fn page(&mut self, found: &mut SpooledAnswer) -> Result<(), PrintError> {

@@ -18,6 +18,7 @@ use aeterna_query::{AnyLanguage, Query};
 use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::listing::ReleaseLines;
 use super::paths::LocalPaths;
 use super::text::{one_line, paint, printable, printable_lines};
 
@@ -77,6 +78,7 @@ pub(crate) struct Printer<W> {
     counted: Option<(Vec<u8>, u64)>,
     /// The commit or pull request in the last heading that was printed, so that its heading is not repeated.
     source: String,
+    pub(crate) releases: ReleaseLines,
     /// The repositories whose files are printed by their paths on disk.
     pub(crate) local: LocalPaths,
     /// The typed query, by which the lines of a shortened file are chosen.
@@ -105,6 +107,7 @@ impl<W: Write> Printer<W> {
             paths: HashSet::new(),
             counted: None,
             source: String::new(),
+            releases: ReleaseLines::new(),
             local: LocalPaths::default(),
             query: String::new(),
             words: None,

@@ -107,6 +107,24 @@ impl SpooledAnswer {
         end.map(drop)
     }
 
+    /// Returns the repositories of the results from the history, each with the ids of its commits, in their order.
+    pub fn commits(&mut self) -> Result<Vec<(String, Vec<String>)>, PrintError> {
+        let mut repositories: Vec<(String, Vec<String>)> = Vec::new();
+        self.entries(|entry| {
+            let Entry::Result(result) = entry else { return Ok(()) };
+            if result.change.is_none() || result.pull_request.is_some() {
+                return Ok(());
+            }
+            match repositories.iter_mut().find(|(name, _)| *name == result.repository) {
+                Some((_, commits)) if commits.contains(&result.commit) => {}
+                Some((_, commits)) => commits.push(result.commit.clone()),
+                None => repositories.push((result.repository.clone(), vec![result.commit.clone()])),
+            }
+            Ok(())
+        })?;
+        Ok(repositories)
+    }
+
     /// Passes on the results of an answer in JSON.
     fn each<T: DeserializeOwned>(
         &mut self,

@@ -1,14 +1,10 @@
 //! The pages of a commit, of the commits of a revision, and of the comparison of two revisions.
 
-use std::time::Duration;
-
-use aeterna_index::search::new_query;
 use aeterna_node_api::commits::{CommitDetails, CommitList, Divergence};
+use aeterna_node_api::releases::CommitReleases;
 use aeterna_node_api::repos::Repository;
-use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::Purpose;
-use aeterna_query::{Qualifier, RepositoryNames, all_of};
+use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -20,7 +16,6 @@ use super::history::{Row, person};
 use super::upstream::Site;
 use crate::code::message;
 use crate::frame::{Frame, Html, Pages};
-use crate::search::searches::{request, within_limits};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
 
@@ -29,10 +24,6 @@ const MAX_SUMMARY_BYTES: usize = 1_000;
 const MAX_MESSAGE_BYTES: usize = 24_000;
 const MAX_BRANCH_BYTES: usize = 3_000;
 const MAX_PARENTS: usize = 12;
-const MAX_CONTAINING: usize = 30;
-/// Limits of the search for a commit, which also finds the newer commits that mention its id.
-const LOOKUP_TIME: Duration = Duration::from_secs(1);
-const LOOKUP_COMMITS: usize = 50;
 const MAX_TITLE_CHARACTERS: usize = 100;
 /// Number of commits listed above the diff of a comparison.
 const COMPARED_COMMITS: usize = 20;
@@ -122,25 +113,13 @@ struct CommitPage<'a> {
     /// The committer and the time, if they differ from the author's.
     committed: Option<(Html, String)>,
     parents: &'a [String],
-    /// The indexed branches and tags that contain the commit; none if it is not in the index of the history.
-    containing: Vec<String>,
+    /// The releases, or the reason why they are unknown.
+    releases: Result<CommitReleases, String>,
     /// Titles and URLs of pages on the forge.
     upstream: Vec<(String, String)>,
     files: String,
     /// `None` if the server lacks the parent.
     diff: Option<DiffPage>,
-}
-
-async fn containing(visitor: &Visitor, name: &str, id: &str) -> Result<Vec<String>, Problem> {
-    let query = new_query(all_of([&*RepositoryNames::from_iter([name.to_owned()]).filter(), id]))
-        .with_option(Qualifier::Fork, "yes")
-        .with_option(Qualifier::Archived, "yes")
-        .with_type("commit");
-    let request = request(visitor, Purpose::Probe, &query, SearchParameters::default())?;
-    let request = request.with_page_size(LOOKUP_COMMITS).within(LOOKUP_TIME);
-    let (found, _) =
-        within_limits(visitor, request, |search| search.collect(search.request)).await?;
-    Ok(found.into_iter().find(|one| one.commit == id).map(|one| one.branches).unwrap_or_default())
 }
 
 async fn commit(
@@ -175,7 +154,7 @@ async fn commit(
         committed: differs.then(|| (person(&commit.committer), committed)),
         upstream: site.map(|site| site.commit(id, whole)).unwrap_or_default(),
         parents: &commit.parents,
-        containing: containing(visitor, name, id).await.unwrap_or_default(),
+        releases: super::releases::get(visitor, name, id).await,
         files: links::path("tree", name, b"", id),
         diff,
     };

@@ -15,6 +15,7 @@ pub(crate) mod overview;
 mod places;
 pub(crate) mod preview;
 pub(crate) mod pull_requests;
+mod releases;
 mod removed;
 mod scope;
 mod signature;

@@ -21,7 +21,9 @@ impl<W: Write> Printer<W> {
         result: &SearchResult,
         change: &Change,
     ) -> io::Result<()> {
-        self.heading(result)?;
+        if self.heading(result)? {
+            self.release_lines(result)?;
+        }
         if result.kind == ResultType::Commit {
             for chunk in &result.chunks {
                 // Skip line 1, the subject, which the heading already shows.
@@ -41,6 +43,16 @@ impl<W: Write> Printer<W> {
         }
         self.out.write_all(b"\n")?;
         self.changed_lines(result, None, self.lines.context.max(CONTEXT))
+    }
+
+    fn release_lines(&mut self, result: &SearchResult) -> io::Result<()> {
+        let commit = (result.repository.clone(), result.commit.clone());
+        for line in self.releases.get(&commit).into_iter().flatten() {
+            self.out.write_all(b"  ")?;
+            paint(&mut self.out, DIM, self.colors, printable(line.as_bytes()).as_bytes())?;
+            self.out.write_all(b"\n")?;
+        }
+        Ok(())
     }
 
     /// Writes `owner/name@COMMIT:path:-LINE:text` for each changed line, or one line for a commit.
