@@ -177,6 +177,7 @@ async fn commit_list(
 #[template(path = "commits.html")]
 struct CommitsPage<'a> {
     name: &'a str,
+    root: String,
     revision: &'a str,
     base: &'a str,
     path: &'a str,
@@ -210,6 +211,7 @@ async fn commits(
     let next = found.next_offset.map(|offset| offset.to_string());
     let shown = CommitsPage {
         name,
+        root: super::scope::root_link(repository, revision),
         revision: short(revision, &found.commit),
         base: short(base, fixed_base),
         path,
