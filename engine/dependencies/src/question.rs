@@ -5,7 +5,7 @@ mod occurrences;
 mod syntax;
 
 pub(crate) use names::short_image;
-use occurrences::Parts;
+pub(crate) use occurrences::variable_ending;
 
 use crate::version::{Constraint, VersionSet, digest, pinned};
 use crate::{Ecosystem, Entry, Version};
@@ -23,7 +23,6 @@ pub struct Question {
     host: String,
     /// The words of the rest of the name, in lower case, that every file with an entry has in a row.
     words: Vec<String>,
-    parts: Parts,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +78,6 @@ impl Question {
             versions,
             host: host.to_ascii_lowercase(),
             words: words(path).into_iter().map(str::to_ascii_lowercase).collect(),
-            parts: Parts::new(path),
         })
     }
 
@@ -104,6 +102,11 @@ impl Question {
     /// Whether the question is for all packages with one last part, as in `*/core`.
     pub fn is_partial(&self) -> bool {
         self.is_partial
+    }
+
+    /// A regular expression that, ignoring case, matches every file that names the package.
+    pub fn content_pattern(&self) -> String {
+        self.words.join("[-_.]+")
     }
 
     /// Whether the package may be of this ecosystem. `None` stands for those without a reader, such as RubyGems.

@@ -17,6 +17,33 @@ pub(super) enum Style {
     Foreign,
 }
 
+/// Where a file may have the version of a name, if it is not beside it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    /// Under a key such as `version`, since the file has the versions of many other packages.
+    Manifest,
+    /// Under such a key in the same line, since the next lines are unrelated.
+    Text,
+    /// Anywhere in the name's statement or record.
+    Records,
+}
+
+impl Layout {
+    pub(super) fn of(path: &str) -> Self {
+        let path = path.to_ascii_lowercase();
+        let is_sample = path.ends_with(".txt")
+            && !path.ends_with("cmakelists.txt")
+            && has_word(paths::folder(&path), TESTS);
+        if manifest_ecosystem(&path).is_some() {
+            Self::Manifest
+        } else if is_sample || paths::matches(&["*.htm", "*.html", "*.ipynb"], &path) {
+            Self::Text
+        } else {
+            Self::Records
+        }
+    }
+}
+
 /// A style, the ecosystems to which it applies, and patterns for [`paths::matches`].
 type Row = (Style, &'static [Ecosystem], &'static [&'static str]);
 
@@ -84,12 +111,11 @@ const UNKNOWN_LISTS: &[&str] =
     &["*.lock", "*.lock.json", "*.freeze", "project.toml", "manifest.toml"];
 
 /// Extensions. Linguist's types do not serve: for it, Terraform is a programming language, and every `.txt` is prose.
-/// Languages that often configure tools, or whose scripts fetch their own packages, are left out: Groovy, Lua, R and others.
 const SOURCE: &[&str] = &[
     "asm", "c", "cc", "cjs", "clj", "cljs", "coffee", "cpp", "cs", "cts", "cu", "cxx", "dart",
-    "erl", "ex", "f90", "fs", "go", "h", "hh", "hpp", "hs", "java", "js", "jsx", "kt", "m", "mjs",
-    "ml", "mm", "mts", "php", "pl", "pm", "pxd", "py", "pyi", "pyx", "rb", "rs", "s", "scala",
-    "swift", "ts", "tsx", "vb", "zig",
+    "el", "erl", "ex", "exs", "f90", "fs", "go", "groovy", "h", "hh", "hpp", "hs", "java", "jl",
+    "js", "jsx", "kt", "lua", "m", "mjs", "ml", "mm", "mts", "php", "pl", "pm", "pxd", "py", "pyi",
+    "pyx", "r", "rb", "rs", "s", "scala", "sql", "swift", "ts", "tsx", "vb", "zig",
 ];
 /// Source in which no build is written.
 const NO_SCRIPTS: &[&str] =
@@ -111,85 +137,97 @@ const DOCUMENTS: &[&str] = &[
     "news",
     "notice",
     "readme",
+    "release",
 ];
 
 /// The folders with documents, whatever their format.
-const DOCUMENT_FOLDERS: &[&str] = &["issue_template/**/*", "release-notes/**/*"];
+const DOCUMENT_FOLDERS: &[&str] = &["changes/**/*", "issue_template/**/*", "release-notes/**/*"];
 
-/// The words in the names of build scripts and of their folders.
-const BUILD_WORDS: &[&str] = &[
+/// The first words in the names of build scripts.
+const BUILD_NAMES: &[&str] = &[
     "bootstrap",
     "build",
-    "ci",
-    "conf",
-    "config",
-    "configure",
     "dependencies",
     "deploy",
-    "deployment",
     "deps",
-    "infra",
-    "infrastructure",
+    "dodo",
     "install",
     "make",
+    "package",
     "project",
-    "provision",
-    "requirements",
     "setup",
     "tasks",
-    "tools",
     "versions",
+    "xmake",
 ];
-/// Further words in the names of the scripts.
-const BUILD_NAMES: &[&str] = &[
-    "dodo",
-    "libraries",
-    "libs",
-    "manifest",
-    "package",
-    "packages",
-    "pipeline",
-    "plugins",
-    "stack",
-];
-/// Further words in the names of the folders.
 const BUILD_FOLDERS: &[&str] = &[
     "attributes",
+    "build",
+    "build-logic",
     "buildscripts",
     "buildsrc",
     "casks",
+    "ci",
     "cookbooks",
     "dagger",
+    "deploy",
     "formula",
     "hack",
+    "infra",
     "magefiles",
-    "manifests",
+    "project",
     "recipes",
-    "script",
     "scripts",
 ];
 
+/// The folders in these are copied libraries, whose scripts and builds are not run.
+const COPIES: [&str; 2] = ["vendor", "node_modules"];
+
 /// Pictures, archives, keys and recorded output, which have no versions but many words by chance.
 const ASSETS: &[&str] = &[
-    "ai", "class", "crt", "der", "drawio", "gif", "gz", "ico", "jar", "jpeg", "jpg", "pdf", "pem",
-    "png", "snap", "stderr", "ttf", "webp", "whl", "woff", "woff2", "zip",
+    "ai", "bin", "class", "crt", "der", "drawio", "gif", "gz", "ico", "jar", "jpeg", "jpg",
+    "ndjson", "pdf", "pem", "png", "snap", "stderr", "ttf", "webp", "whl", "woff", "woff2", "zip",
 ];
+/// The words in the paths of tests and benchmarks.
+const TESTS: &[&str] = &["bench", "benches", "benchmarks", "test", "tests"];
+/// The words in the paths of their input and output. Those of `SAMPLES` mean that only among tests.
+const FIXTURES: &[&str] = &["fixtures", "testdata"];
+const SAMPLES: &[&str] = &["data", "expect", "expected", "golden", "input", "results", "sample"];
+/// The extensions of such samples. Other files among them may build or deploy something.
+const SAMPLE_FORMATS: &[&str] = &["csv", "html", "ipynb", "json", "txt", "xml"];
 
 fn has_word(path: &str, words: &[&str]) -> bool {
     path.split(['/', '-', '_', '.']).any(|word| words.contains(&word))
 }
 
-/// Whether a path in lower case is that of prose, of an asset, or of source that is no build script.
-fn is_left_out(path: &str) -> bool {
+/// Whether a path in lower case is that of a file whose text is only data for a program.
+fn is_asset(path: &str) -> bool {
+    let extension = path.rsplit_once('.').map_or("", |parts| parts.1);
+    if matches!(extension, "sh" | "yaml" | "yml") {
+        return false;
+    }
+    let folder = paths::folder(path);
+    ASSETS.contains(&extension)
+        || has_word(folder, FIXTURES)
+        || SAMPLE_FORMATS.contains(&extension) && has_word(folder, TESTS) && has_word(path, SAMPLES)
+}
+
+/// Whether a path in lower case is that of prose, or of source that is no build script.
+fn is_prose_or_source(path: &str) -> bool {
     let name = paths::file_name(path);
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
     if SOURCE.contains(&extension) {
-        return !is_build_script(paths::folder(path), stem);
+        return !is_build_script(path, stem);
     }
     let is_document = match extension {
-        // `license-versions.txt` is none.
-        "" | "txt" => DOCUMENTS.contains(&first_word(stem)) && !has_word(path, BUILD_WORDS),
-        _ => [PROSE, NO_SCRIPTS, ASSETS].iter().any(|all| all.contains(&extension)),
+        // `release-versions.txt` is none.
+        "" | "txt" => {
+            DOCUMENTS.contains(&first_word(stem))
+                && !has_word(stem, BUILD_NAMES)
+                && !path.contains("requirements")
+        }
+        "htm" | "html" => paths::matches(&["doc/**/*", "docs/**/*"], path),
+        _ => PROSE.contains(&extension) || NO_SCRIPTS.contains(&extension),
     };
     is_document || paths::matches(DOCUMENT_FOLDERS, path)
 }
@@ -198,25 +236,27 @@ fn first_word(stem: &str) -> &str {
     stem.split(['-', '_', '.']).next().unwrap_or(stem)
 }
 
-fn is_build_script(folder: &str, stem: &str) -> bool {
+fn is_build_script(path: &str, stem: &str) -> bool {
     if stem.ends_with("_test") || stem.ends_with(".pb") {
         return false;
     }
-    // As in `noxfile.py`, `gulpfile.babel.js` and `cmake.py`.
-    let tool = first_word(stem);
+    let is_of_build = |folder: &str| folder.starts_with('.') || BUILD_FOLDERS.contains(&folder);
+    // As in `noxfile.py` and `gulpfile.babel.js`.
     let is_named_after_tool =
-        ["file", "make"].iter().any(|end| tool.ends_with(end)) && tool != "file";
-    let is_hidden = stem.starts_with('.') || folder.split('/').any(|name| name.starts_with('.'));
-    is_named_after_tool
-        || is_hidden
-        || [BUILD_WORDS, BUILD_NAMES].iter().any(|words| has_word(stem, words))
-        || [BUILD_WORDS, BUILD_FOLDERS].iter().any(|words| has_word(folder, words))
+        first_word(stem).strip_suffix("file").is_some_and(|tool| !tool.is_empty());
+    BUILD_NAMES.contains(&first_word(stem))
+        || is_named_after_tool
+        || stem.starts_with('.')
+        || stem.ends_with(".config")
+        || stem.ends_with(".conf")
+        || paths::matches(&["config/*.rb"], path)
+        || paths::folder(path).split('/').any(is_of_build)
 }
 
-/// Whether a file only repeats what a reader finds: Go's `go.mod`, or the package that a folder of `node_modules` holds.
 fn is_copy(path: &str) -> bool {
+    // Go repeats `go.mod` in `modules.txt`. Other tools keep their only list beside the copies.
     path.ends_with("vendor/modules.txt")
-        || path.rsplit('/').skip(2).any(|folder| folder == "node_modules")
+        || path.rsplit('/').skip(2).any(|folder| COPIES.contains(&folder))
 }
 
 fn is_of_other_ecosystem(path: &str) -> bool {
@@ -226,7 +266,7 @@ fn is_of_other_ecosystem(path: &str) -> bool {
 /// Whether the file at `path` may have an entry or a mention of some package.
 pub fn may_name_packages(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
-    !is_left_out(&path)
+    !(is_prose_or_source(&path) || is_asset(&path))
         || Format::of(&path).is_some()
         || is_of_other_ecosystem(&path)
         || PACKAGE_LISTS.iter().any(|row| paths::matches(row.2, &path))

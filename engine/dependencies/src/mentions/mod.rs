@@ -1,24 +1,26 @@
 //! Finds the lines that name a package without being an entry.
 //!
 //! No reader knows every way to declare a dependency. So in any file that is neither prose nor a program's source, the
-//! name with a version beside it or in the lines around it is a mention. An answer is incomplete unless the question
-//! excludes that version, or an entry covers it. A needless mention is only noise, and a missed one is a wrong answer, so
-//! nothing guesses what a line means. Many packages are named by English words, so a name without a version counts only
+//! name with a version beside it, in its statement or in its record is a mention. An answer is incomplete unless the question excludes
+//! that version, or an entry covers it. Many packages are named by English words, so a name without a version counts only
 //! in a list of packages, in a command that installs it, or as an image.
 
 mod files;
 mod place;
+mod record;
+mod role;
+mod stated;
 mod versions;
 
-use std::cell::LazyCell;
 use std::ops::Range;
 
-use files::Style;
 pub use files::may_name_packages;
+use files::{Layout, Style};
 use place::Place;
-use versions::Beside;
+use stated::{Joint, Stated};
 
-use crate::{Ecosystem, Entry, Question, Version, declared, entries};
+use crate::question::variable_ending;
+use crate::{Ecosystem, Entry, Question, Version, declared};
 
 /// Begins the comment in which a Python script lists its packages (PEP 723).
 pub const INLINE_METADATA: &str = "# /// script";
@@ -35,7 +37,7 @@ pub struct Mention {
     /// The text around the name, without control characters and backquotes.
     pub text: String,
     readings: Vec<Reading>,
-    /// Whether the version is joined to the name, as in `a@1.0`.
+    /// Whether the version is joined to the name, as in `a@1.0`. That of a file or tag, as in `a-1.0`, is not.
     is_joined: bool,
 }
 
@@ -74,104 +76,74 @@ fn inline_metadata(script: &str) -> Range<usize> {
     start..start + length
 }
 
-/// Returns `lower` with spaces in the place of the file's entries, because their versions belong to their own packages.
-fn without_entries(path: &str, text: &str, lower: &str) -> String {
-    let mut rest = lower.to_owned();
-    let mut passed = 0;
-    for entry in entries(path, text.as_bytes()).unwrap_or_default() {
-        let start = entry.range.start.max(passed);
-        let Some(below) = lower.get(start..) else { continue };
-        let mut length = below.find(['\n', '}', ';']).unwrap_or(below.len());
-        // POMs, and tables of TOML, have the version in the next line.
-        let next = below[length..].trim_start();
-        if next.starts_with("<version>") || next.starts_with("version =") {
-            length = below.len() - next.len() + next.find('\n').unwrap_or(next.len());
-        }
-        passed = start + length;
-        rest.replace_range(start..passed, &" ".repeat(length));
-    }
-    rest
-}
-
 /// Judges the occurrences of a package's name in one file.
 struct Judge<'q> {
     question: &'q Question,
     styles: Vec<(Option<Ecosystem>, Style)>,
     has_group: bool,
+    layout: Layout,
     reads_comments: bool,
-    /// The offset up to which the versions near a name have been read.
-    passed: usize,
 }
 
 impl Judge<'_> {
-    /// Returns the mentions at a place whose versions may match. `text` is the file [`without_entries`].
-    fn read(&mut self, place: &Place<'_>, is_whole: bool, text: &str) -> Vec<Mention> {
-        if place.is_in_closing_tag() || place.is_other_artifact(self.question) {
-            return Vec::new();
-        }
-        let Beside { mut versions, is_joined, is_certain } =
-            versions::beside(&text[place.following()]);
-        let installer = if is_whole { place.installer() } else { None };
-        // A command installs the newest version without `@latest` too.
-        if installer.is_some() && versions == ["latest"] {
-            versions.clear();
-        }
-        let mut found = Vec::new();
-        for version in &versions {
-            let readings = self.with_version(version, installer, is_joined);
-            found.extend(self.mention(place, readings, is_joined));
-        }
-        if is_certain {
-            return found;
-        }
-        if is_whole && (self.reads_comments || !place.is_in_comment()) {
-            found.extend(self.mention(place, self.without_version(place, installer), false));
-        }
-        // Of the known installers, only Cargo takes a version that is not beside the name.
-        if installer.is_none_or(|one| one == Ecosystem::Cargo) {
-            let near = place.surroundings();
-            let unread = text.get(near.start.max(self.passed)..near.end).unwrap_or_default();
-            self.passed = self.passed.max(near.end);
-            for version in versions::anywhere(unread) {
-                let readings = self.with_version(&version, None, false);
-                found.extend(self.mention(place, readings, false));
+    /// Returns the readings of each mention at a place whose version may match.
+    fn read(&self, place: &Place<'_>, stated: Option<&Stated>) -> Vec<Vec<Reading>> {
+        let installer = place.installer();
+        let mut all =
+            stated.map_or_else(Vec::new, |stated| self.with_versions(place, stated, installer));
+        let is_settled = !all.is_empty() && stated.is_some_and(|stated| stated.is_certain);
+        let is_variable = variable_ending(place.rest_of_line().as_bytes()).is_some();
+        if !is_settled && !is_variable && !place.is_end_of_module() {
+            let mut readings = self.without_version(place, installer);
+            if readings.is_empty() && stated.is_none() && self.layout != Layout::Manifest {
+                readings = self.before_other_versions(place);
             }
+            all.push(readings);
         }
-        found
+        all.retain(|readings| !readings.is_empty() && self.may_match(readings));
+        if !all.is_empty() && self.is_remark(place) {
+            all.clear();
+        }
+        all
     }
 
-    fn mention(
+    fn is_remark(&self, place: &Place<'_>) -> bool {
+        let is_directive = self.layout != Layout::Manifest && place.is_in_directive();
+        !self.reads_comments && !is_directive && place.is_in_comment()
+    }
+
+    fn with_versions(
         &self,
         place: &Place<'_>,
-        readings: Vec<Reading>,
-        is_joined: bool,
-    ) -> Option<Mention> {
-        if readings.is_empty() || !self.may_match(&readings) {
-            return None;
-        }
-        Some(Mention { line: place.line, text: place.excerpt(), readings, is_joined })
-    }
-
-    fn with_version(
-        &self,
-        version: &str,
+        stated: &Stated,
         installer: Option<Ecosystem>,
-        is_joined: bool,
-    ) -> Vec<Reading> {
-        // A name with a path or a group has no namesakes in other ecosystems.
-        let is_distinct = self.question.name().contains(['/', ':']);
-        let mut readings = Vec::new();
+    ) -> Vec<Vec<Reading>> {
+        // Outside manifests, Maven's group is often left out or written as a path.
+        let has_group = self.has_group || self.layout != Layout::Manifest && place.is_distinct();
+        let mut ecosystems = Vec::new();
         for &(ecosystem, style) in &self.styles {
             let applies = match installer {
                 Some(_) => ecosystem == installer,
-                None => style != Style::Foreign || is_joined || is_distinct,
+                // A name with a path has no namesakes in other ecosystems.
+                None => place.name.contains('/') || stated.applies_to(ecosystem, style),
             };
-            if applies {
-                let version = Some(versions::interpret(version, rules(ecosystem)));
-                readings.push(Reading { ecosystem, version });
+            if applies && place.names_package(self.question, ecosystem, stated.joint, has_group) {
+                ecosystems.push(ecosystem);
             }
         }
-        readings
+        if ecosystems.is_empty() {
+            return Vec::new();
+        }
+        let readings = |text: &String| {
+            // A command installs the newest version without `@latest` too.
+            let has_version = stated.joint != Some(Joint::At) || text != "latest";
+            let reading = |&ecosystem: &Option<Ecosystem>| Reading {
+                ecosystem,
+                version: has_version.then(|| versions::interpret(text, rules(ecosystem))),
+            };
+            Vec::from_iter(ecosystems.iter().map(reading))
+        };
+        stated.versions.iter().map(readings).collect()
     }
 
     fn without_version(&self, place: &Place<'_>, installer: Option<Ecosystem>) -> Vec<Reading> {
@@ -183,12 +155,30 @@ impl Judge<'_> {
                         || place.is_package(self.question, one, style, self.has_group)
                     {
                         readings.push(Reading { ecosystem, version: place.implied_version(one) });
-                    } else if one != Ecosystem::Maven && place.has_branch_or_tag() {
-                        readings.push(Reading { ecosystem, version: Some(Version::Unknown) });
                     }
                 }
                 _ if place.is_in_sentence() || !self.has_group => {}
+                None if place.is_key_of_text() => {}
+                Some(Ecosystem::Npm) if place.is_of_list() => {}
                 _ => readings.push(Reading { ecosystem, version: Some(Version::Unknown) }),
+            }
+        }
+        readings
+    }
+
+    /// A matching version follows the name, but may belong to something else. So any entry covers the mention.
+    fn before_other_versions(&self, place: &Place<'_>) -> Vec<Reading> {
+        let following = place.following_versions();
+        let mut readings = Vec::new();
+        for &(ecosystem, style) in &self.styles {
+            let is_admitted = |text: &&str| {
+                self.question.admits(rules(ecosystem), &versions::interpret(text, rules(ecosystem)))
+            };
+            if style != Style::Foreign
+                && following.iter().any(is_admitted)
+                && place.names_package(self.question, ecosystem, None, self.has_group)
+            {
+                readings.push(Reading { ecosystem, version: None });
             }
         }
         readings
@@ -215,14 +205,15 @@ impl Question {
         if styles.is_empty() && !is_script {
             return Vec::new();
         }
-        let mut of_file = Judge {
+        let is_opaque = styles.iter().any(|one| one.1 == Style::Opaque);
+        let of_file = Judge {
             question: self,
-            reads_comments: styles.iter().any(|one| one.1 == Style::Opaque),
+            reads_comments: is_opaque,
             styles,
             has_group: self.has_group_in(content),
-            passed: 0,
+            layout: if is_opaque { Layout::Manifest } else { Layout::of(path) },
         };
-        let mut of_metadata = Judge {
+        let of_metadata = Judge {
             styles: vec![(Some(Ecosystem::Python), Style::List)],
             reads_comments: true,
             ..of_file
@@ -231,25 +222,19 @@ impl Question {
         let text =
             str::from_utf8(content).map_or_else(|_| String::from_utf8_lossy(content), Into::into);
         let lower = text.to_ascii_lowercase();
-        let unexplained = LazyCell::new(|| without_entries(path, &text, &lower));
         let metadata = if is_script { inline_metadata(&lower) } else { 0..0 };
-        let mut whole_names = self.whole_names(lower.as_bytes()).peekable();
         let mut found = Vec::<Mention>::new();
         let mut line = 1;
         let mut passed = 0;
-        for (number, range) in self.last_parts(text.as_bytes(), lower.as_bytes()).enumerate() {
+        for (number, range) in self.whole_names(lower.as_bytes()).enumerate() {
             line += memchr::memchr_iter(b'\n', &lower.as_bytes()[passed..range.start]).count();
             passed = range.start;
             let line = u32::try_from(line).unwrap_or(u32::MAX);
-            let judge =
-                if metadata.contains(&range.start) { &mut of_metadata } else { &mut of_file };
+            let judge = if metadata.contains(&range.start) { &of_metadata } else { &of_file };
             if judge.styles.is_empty() || entry_lines.binary_search(&line).is_ok() {
                 continue;
             }
-            while whole_names.next_if(|whole| whole.end < range.end).is_some() {}
-            let whole = whole_names.next_if(|whole| whole.end == range.end);
-            let is_whole = whole.is_some();
-            let place = Place::new(&text, &lower, whole.unwrap_or(range), line);
+            let place = Place::new(&text, &lower, range);
             if number >= MAX_PLACES || found.len() >= MAX_MENTIONS {
                 found.push(Mention {
                     line,
@@ -259,16 +244,15 @@ impl Question {
                 });
                 break;
             }
-            let has_owner = is_whole || self.has_owner_in(&lower[place.surroundings()]);
-            if !has_owner || is_go_sum && !self.is_module_with_code(&place) {
+            if is_go_sum && !self.is_module_with_code(&place) {
                 continue;
             }
-            for new in judge.read(&place, is_whole, &unexplained) {
-                if found
-                    .iter()
-                    .all(|one| one.readings != new.readings || one.is_joined != new.is_joined)
-                {
-                    found.push(new);
+            let stated = place.stated(judge.layout);
+            let joint = stated.as_ref().and_then(|stated| stated.joint);
+            let is_joined = joint.is_some_and(|joint| joint != Joint::Dash);
+            for readings in judge.read(&place, stated.as_ref()) {
+                if found.iter().all(|one| one.readings != readings || one.is_joined != is_joined) {
+                    found.push(Mention { line, text: place.excerpt(), readings, is_joined });
                 }
             }
         }

@@ -5,14 +5,13 @@ use std::ops::Range;
 use aeterna_files::text::without_mark;
 
 use super::Style;
+use super::role::Role;
+use super::stated::Joint;
 use crate::Ecosystem::{self, Actions, Cargo, Docker, Go, Maven, Npm, Python};
 use crate::{Question, Version};
 
 /// The text on each side of a name that is looked at.
 const CONTEXT_BYTES: usize = 768;
-/// The lines before and after a name's line that may have its version.
-const LINES_ABOVE: usize = 5;
-const LINES_BELOW: usize = 10;
 /// The characters of a line that are shown on each side of a name.
 const SHOWN_CHARS: usize = 60;
 pub(super) const QUOTES: [char; 3] = ['"', '\'', '`'];
@@ -23,14 +22,12 @@ const OPTIONS: [&str; 9] =
 
 pub(super) struct Place<'t> {
     /// The text before the name, in lower case.
-    above: &'t str,
+    pub(super) above: &'t str,
     /// The start of the name's line.
     pub(super) start: &'t str,
     pub(super) name: &'t str,
-    below: &'t str,
+    pub(super) below: &'t str,
     rest_of_line: &'t str,
-    range: Range<usize>,
-    pub(super) line: u32,
 }
 
 pub(super) fn is_name_char(c: char) -> bool {
@@ -43,7 +40,7 @@ pub(super) fn starts_with_digit(text: &str) -> bool {
 
 impl<'t> Place<'t> {
     /// `lower` is `text` with its ASCII letters in lower case.
-    pub(super) fn new(text: &'t str, lower: &'t str, name: Range<usize>, line: u32) -> Self {
+    pub(super) fn new(text: &'t str, lower: &'t str, name: Range<usize>) -> Self {
         let first = text.ceil_char_boundary(name.start.saturating_sub(CONTEXT_BYTES));
         let above = &lower[first..name.start];
         let line_start =
@@ -51,30 +48,11 @@ impl<'t> Place<'t> {
         let start = without_mark(&text[line_start..name.start]);
         let below = &text[name.end..text.floor_char_boundary(name.end + CONTEXT_BYTES)];
         let line_end = memchr::memchr2(b'\n', b'\r', below.as_bytes()).unwrap_or(below.len());
-        let rest_of_line = &below[..line_end];
-        Self { above, start, name: &text[name.clone()], below, rest_of_line, range: name, line }
-    }
-
-    /// The part of the file that follows the name and may have its version.
-    pub(super) fn following(&self) -> Range<usize> {
-        let mut ends = memchr::memchr_iter(b'\n', self.below.as_bytes());
-        let mut length = ends.nth(LINES_BELOW).unwrap_or(self.below.len());
-        if length == CONTEXT_BYTES {
-            // A part of a version would be another version.
-            length = self.below.trim_end_matches(is_name_char).len();
-        }
-        self.range.end..self.range.end + length
-    }
-
-    /// The part of the file that may have the name's version and owner.
-    pub(super) fn surroundings(&self) -> Range<usize> {
-        let mut ends = memchr::memrchr_iter(b'\n', self.above.as_bytes());
-        let length = self.above.len() - ends.nth(LINES_ABOVE).unwrap_or(0);
-        self.range.start - length..self.following().end
+        Self { above, start, name: &text[name], below, rest_of_line: &below[..line_end] }
     }
 
     /// The line before the name, in lower case.
-    fn before(&self) -> &str {
+    pub(super) fn before(&self) -> &str {
         &self.above[self.above.len() - self.start.len()..]
     }
 
@@ -90,7 +68,7 @@ impl<'t> Place<'t> {
     }
 
     /// The line after the name and its extras, its folder or its version of Scala.
-    fn after(&self, ecosystem: Ecosystem) -> &str {
+    pub(super) fn after(&self, ecosystem: Ecosystem) -> &str {
         let rest = self.rest_of_line();
         match (ecosystem, rest.as_bytes().first()) {
             (Python, Some(b'[')) => rest.split_once(']').map_or(rest, |parts| parts.1),
@@ -102,23 +80,30 @@ impl<'t> Place<'t> {
         }
     }
 
-    /// Whether the name is in a Maven exclusion, or directly follows the group of another artifact.
-    pub(super) fn is_other_artifact(&self, question: &Question) -> bool {
-        if self.above.rfind("<exclusion>") > self.above.rfind("</exclusion>") {
-            return true;
+    /// Whether a name with a version is the package's, and not the end of another name or an artifact of another group.
+    pub(super) fn names_package(
+        &self,
+        question: &Question,
+        ecosystem: Option<Ecosystem>,
+        joint: Option<Joint>,
+        has_group: bool,
+    ) -> bool {
+        match ecosystem {
+            _ if self.has_scope() || joint.is_none() && self.is_exclusion() => false,
+            // The repository's own build has made this file.
+            _ if self.before().ends_with("target/") => false,
+            // Python's metadata also lists what only an extra needs.
+            _ if self.rest_of_line.contains("extra ==") => false,
+            Some(Maven) if self.before().ends_with(':') => self.may_follow_group(question),
+            _ if self.has_other_group_id(question) => false,
+            Some(Maven) => {
+                has_group || joint == Some(Joint::Dash) && self.rest_of_line.contains(".jar")
+            }
+            Some(Docker) if self.before().ends_with('/') => {
+                question.is_about(Docker, &self.image())
+            }
+            _ => true,
         }
-        let Some((asked, _)) = question.name().split_once(':') else { return false };
-        let element = self.above.strip_suffix("<artifactid>").unwrap_or_default().trim_end();
-        let group = match element.strip_suffix("</groupid>") {
-            Some(start) => start.rsplit('>').next().unwrap_or(start).trim(),
-            None => self.group(),
-        };
-        let is_asked = group.to_ascii_lowercase().ends_with(&asked.to_ascii_lowercase());
-        group.contains('.') && !group.contains(['$', '}']) && !is_asked
-    }
-
-    pub(super) fn is_in_closing_tag(&self) -> bool {
-        self.before().trim_end_matches(is_name_char).ends_with("</")
     }
 
     /// Whether a name without a version is a package's. `has_group` says whether the file has the question's group.
@@ -132,7 +117,7 @@ impl<'t> Place<'t> {
         match ecosystem {
             Maven => style == Style::List && has_group && self.is_artifact(question),
             Docker => self.is_image(question, style),
-            Go if !self.name.contains(['-', '_', '.', '/']) => false,
+            Go if !self.is_distinct() => false,
             Python => {
                 style == Style::List && self.is_item(ecosystem) && !self.is_other_python_word()
             }
@@ -149,16 +134,21 @@ impl<'t> Place<'t> {
                 let mut lines = self.above.rsplit('\n').take(3).chain(self.below.lines().take(3));
                 lines.any(|line| line.to_ascii_lowercase().contains("version"))
             }
-            _ => self
-                .after(ecosystem)
-                .strip_prefix('@')
-                .is_some_and(|tag| !tag.starts_with("latest")),
+            _ => self.after(ecosystem).starts_with('@'),
         };
         is_unknown.then_some(Version::Unknown)
     }
 
     pub(super) fn is_in_sentence(&self) -> bool {
         self.below.strip_prefix(' ').is_some_and(|rest| rest.starts_with(char::is_alphabetic))
+    }
+
+    /// Whether a comment with the name is meant for a tool, as `#r "nuget: A"` and `# renovate: depName=a` are.
+    pub(super) fn is_in_directive(&self) -> bool {
+        let line = self.before().trim_start();
+        let text = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).unwrap_or_default();
+        let follows_mark = text.starts_with(|c: char| !c.is_whitespace() && !"#/".contains(c));
+        follows_mark || self.prefix().contains('=')
     }
 
     pub(super) fn is_in_comment(&self) -> bool {
@@ -176,8 +166,18 @@ impl<'t> Place<'t> {
             .unwrap_or("")
     }
 
-    fn is_in_url(&self) -> bool {
+    pub(super) fn is_in_url(&self) -> bool {
         self.prefix().contains("://") || self.prefix().starts_with("git@")
+    }
+
+    fn has_scope(&self) -> bool {
+        self.before().ends_with('/')
+            && self.prefix().rsplit('/').nth(1).is_some_and(|part| part.starts_with('@'))
+    }
+
+    fn is_exclusion(&self) -> bool {
+        self.before().contains("exclu")
+            || self.above.rfind("<exclusion>") > self.above.rfind("</exclusion>")
     }
 
     /// The words of the shell command before the one with the name, the last one first.
@@ -260,6 +260,22 @@ impl<'t> Place<'t> {
         is_in_extras || is_value || is_code || is_key || is_folder || before.contains(" :: ")
     }
 
+    /// Whether the name is a quoted item or the key of a list. npm's tools write a package as neither.
+    pub(super) fn is_of_list(&self) -> bool {
+        let Some(rest) = self.rest_of_line.strip_prefix('"') else { return false };
+        let is_key = rest
+            .trim_start()
+            .strip_prefix(':')
+            .is_some_and(|value| value.trim_start().starts_with('['));
+        self.before().ends_with('"') && (is_key || self.role(self.rest_of_line) == Role::Item)
+    }
+
+    /// Whether the name is a key with a text as its value, as in `digest: b5:648a`.
+    pub(super) fn is_key_of_text(&self) -> bool {
+        let value = self.rest_of_line.strip_prefix(": ").unwrap_or_default();
+        value.starts_with(char::is_alphabetic) && value.contains(':') && !value.contains('/')
+    }
+
     /// The text before the colon that precedes the name.
     fn group(&self) -> &str {
         let start = self.start.strip_suffix(':').unwrap_or_default();
@@ -274,10 +290,19 @@ impl<'t> Place<'t> {
             || question.name().split_once(':').is_none_or(|parts| parts.0 == group)
     }
 
+    /// Whether the name is an `artifactId` directly after the `groupId` of another package.
+    fn has_other_group_id(&self, question: &Question) -> bool {
+        let Some((asked, _)) = question.name().split_once(':') else { return false };
+        let Some(above) = self.above.strip_suffix("<artifactid>") else { return false };
+        let Some(above) = above.trim_end().strip_suffix("</groupid>") else { return false };
+        let group = above.rsplit('>').next().unwrap_or(above).trim();
+        !group.contains('$') && !group.eq_ignore_ascii_case(asked)
+    }
+
     fn is_artifact(&self, question: &Question) -> bool {
         let before = self.before();
         let after = self.after(Maven);
-        if after.starts_with('-') || before.contains("exclu") {
+        if after.starts_with('-') || self.is_exclusion() {
             return false;
         }
         if before.ends_with(':') {
@@ -306,16 +331,6 @@ impl<'t> Place<'t> {
     fn image(&self) -> String {
         let registry = self.prefix().rsplit(['=', ',', '>', '[']).next().unwrap_or_default();
         format!("{}{}", registry.rsplit("://").next().unwrap_or(registry), self.name)
-    }
-
-    /// Whether a word takes the place of the version, as in `o/a@develop` and `BASE=debian:buster`.
-    pub(super) fn has_branch_or_tag(&self) -> bool {
-        let Some(tag) = self.rest_of_line.strip_prefix([':', '@', '#']) else { return false };
-        let rest = tag.trim_start_matches(|c: char| c.is_ascii_alphabetic() || c == '-');
-        let is_word = rest.len() < tag.len() && !rest.starts_with(is_name_char);
-        let key = self.before().trim_end_matches(QUOTES);
-        let is_value = ["=", "- ", ": ", "/"].iter().any(|end| key.ends_with(end));
-        is_word && (is_value || self.name.contains('/'))
     }
 
     fn is_image(&self, question: &Question, style: Style) -> bool {

@@ -1,70 +1,39 @@
-//! Reads versions from a text in lower case whose format is unknown.
+//! Reads versions from a text whose format is unknown.
+
+use std::net::Ipv4Addr;
 
 use super::place::{QUOTES, is_name_char, starts_with_digit};
 use crate::Ecosystem::{self, Actions, Cargo, Docker, Go, Maven, Npm, Python};
 use crate::Version;
-use crate::version::{digest, pinned};
+use crate::version::pinned;
 
 /// Stands for a version that cannot be read, such as a variable.
-const UNKNOWN: &str = "?";
-const OPERATORS: [char; 6] = ['<', '>', '=', '!', '~', '^'];
-const SEPARATORS: [char; 3] = ['-', '_', '.'];
-const MOVING_TAGS: [&str; 9] =
-    ["*", "latest", "next", "stable", "lts", "nightly", "main", "master", "head"];
+pub(super) const UNKNOWN: &str = "?";
+pub(super) const OPERATORS: [char; 6] = ['<', '>', '=', '!', '~', '^'];
+/// The other characters between a name or key and its version.
+const PUNCTUATION: &str = " \t\"'`:@,([|%#?*/\\-_";
+const MOVING_TAGS: [&str; 6] = ["latest", "next", "stable", "lts", "alpine", "slim"];
 /// These follow the version in the name of a file.
 const FILE_ENDINGS: [&str; 9] =
     [".jar", ".war", ".tar", ".tgz", ".zip", ".crate", ".min", ".js", "-py"];
-/// The words in keys whose values are versions, whatever their form.
-const KEYS: [&str; 10] =
-    ["v", "ver", "vers", "rev", "ref", "digest", "commit", "branch", "channel", "major"];
+const KEYS: [&str; 6] = ["ver", "vers", "rev", "ref", "digest", "commit"];
 const KEY_ENDINGS: [&str; 5] = ["version", "versions", "tag", "revision", "release"];
-const LOCAL_ADDRESSES: [&str; 2] = ["127.0.0.1", "0.0.0.0"];
-const COMMIT_DIGITS: usize = 40;
+/// Keys that begin so have the version of a language or of the file's format.
+const OTHER_SUBJECTS: [&str; 9] =
+    ["python", "node", "go-", "java", "rust", "api", "schema", "lockfile", "model"];
+/// A number with more digits after its point is a measurement.
+const MAX_DECIMALS: usize = 8;
 
-/// The versions that follow a name with nothing but punctuation before them.
-#[derive(Default)]
-pub(super) struct Beside {
-    pub(super) versions: Vec<String>,
-    /// Whether the name and the first version have no space or quote between them, as in `a@1.0`.
-    pub(super) is_joined: bool,
-    /// Whether they are surely the name's, so that the other versions near it do not count.
-    pub(super) is_certain: bool,
-}
-
-/// What precedes a word. The more it suggests a version, the less the word needs to look like one.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum After {
-    Other,
-    /// The package's name, as in `a 14`.
-    Name,
-    /// A key for a version, or the name as a key, as in `tag: jdk11` and `a==$PIN`.
-    Key,
-}
-
-#[derive(Clone, Copy)]
-struct Word<'t> {
-    /// The spaces and punctuation before the word.
-    gap: &'t str,
-    text: &'t str,
-    rest: &'t str,
-}
-
-fn words(mut text: &str) -> impl Iterator<Item = Word<'_>> {
-    std::iter::from_fn(move || {
-        let (gap, start) =
-            text.split_at(text.find(|c: char| c.is_ascii_alphanumeric() || c == '*')?);
-        text = start.trim_start_matches(|c| is_name_char(c) || c == '+' || c == '*');
-        Some(Word { gap, text: &start[..start.len() - text.len()], rest: text })
-    })
-}
-
-fn is_key(word: &str) -> bool {
-    word.split(SEPARATORS)
-        .any(|part| KEYS.contains(&part) || KEY_ENDINGS.iter().any(|end| part.ends_with(end)))
-}
-
-fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+/// Splits off the longest text that may be a version, a commit or a digest.
+fn split_word(text: &str) -> (&str, &str) {
+    let is_part = |c: char| is_name_char(c) || "+*".contains(c);
+    let mut rest = text.strip_prefix("sha256:").unwrap_or(text).trim_start_matches(is_part);
+    if let Some(digits) = rest.strip_prefix("@sha256:") {
+        rest = digits.trim_start_matches(is_part);
+    }
+    let word = &text[..text.len() - rest.len()];
+    let end = FILE_ENDINGS.iter().filter_map(|ending| word.find(ending)).min();
+    (word[..end.unwrap_or(word.len())].trim_end_matches('.'), rest)
 }
 
 /// The count of the numbers that begin a word: 3 for `v1.2.3-rc.1`.
@@ -75,182 +44,240 @@ fn count_numbers(word: &str) -> usize {
     numbers.map_or(0, |numbers| numbers.split_terminator('.').count())
 }
 
-/// Whether a word is a large number with groups of digits, as `1_234_000` is.
-fn is_grouped_number(word: &str) -> bool {
-    let Some((first, groups)) = word.split_once('_') else { return false };
-    is_number(first) && groups.split('_').all(|group| group.len() == 3 && is_number(group))
-}
-
-/// Returns `curl-7.88.1` for `curl-7_88_1`, and `1.2.3` for `1-2-3`.
+/// Returns `1.75.0` for `1_75_0`, and any other word as it is.
 fn with_points(word: &str) -> String {
-    let mut text = word.to_owned();
-    for (at, _) in word.match_indices(['_', '-']) {
-        let is_between_digits = word[..at].ends_with(|c: char| c.is_ascii_digit())
-            && starts_with_digit(&word[at + 1..]);
-        if is_between_digits {
-            text.replace_range(at..=at, ".");
-        }
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    if word.matches('_').count() == 2 && word.split('_').all(is_number) {
+        return word.replace('_', ".");
     }
-    text
+    word.to_owned()
 }
 
-/// The ends of a word that begin with two or more numbers, as `1.20-alpine` does in `stable-1.20-alpine`.
-fn releases(word: &str) -> Vec<&str> {
-    let mut all = Vec::new();
-    let mut rest = word;
-    while let Some(at) = rest.find(|c: char| c.is_ascii_digit()) {
-        let start = &rest[at..];
-        if count_numbers(start) > 1 {
-            let end = FILE_ENDINGS.iter().filter_map(|ending| start.find(ending)).min();
-            all.push(start[..end.unwrap_or(start.len())].trim_end_matches(SEPARATORS));
-        }
-        rest = start.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-    }
-    all
+fn is_measurement(word: &str) -> bool {
+    let decimals = word.split_once('.').map_or("", |parts| parts.1);
+    decimals.len() > MAX_DECIMALS && decimals.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-impl Word<'_> {
-    /// The versions in the word, each with the comparison before it.
-    fn versions(self, after: After) -> Vec<String> {
-        if self.is_variable() {
-            let is_version = after == After::Key || is_key(self.text);
-            return if is_version { vec![UNKNOWN.to_owned()] } else { Vec::new() };
+/// Whether a word is a version by its form alone, and not a count, a size, an interval or an address.
+fn is_release(word: &str) -> bool {
+    match count_numbers(word) {
+        0 | 1 => false,
+        2 => {
+            let minor = word.split(['.', '-']).nth(1).unwrap_or_default();
+            (1..=2).contains(&minor.len()) && minor.bytes().all(|byte| byte.is_ascii_digit())
         }
-        if after == After::Key && MOVING_TAGS.contains(&self.text) {
-            return vec![self.text.to_owned()];
+        _ => !word.contains("..") && word.parse::<Ipv4Addr>().is_err(),
+    }
+}
+
+/// Each word of a text, with the text before it.
+fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let mut end = 0;
+    text.split_inclusive(|c| !is_name_char(c)).map(move |piece| {
+        let before = &text[..end];
+        end += piece.len();
+        (before, piece.trim_end_matches(|c| !is_name_char(c)))
+    })
+}
+
+fn is_other_subject(key: &str) -> bool {
+    let key = key.trim_start_matches(['-', '_']).to_ascii_lowercase();
+    OTHER_SUBJECTS.iter().any(|one| key.starts_with(one))
+}
+
+/// The comparison at the end of the `gap` before a version, which `rest` follows.
+fn operator<'t>(gap: &'t str, rest: &str) -> &'t str {
+    let gap = gap.trim_end();
+    let start = gap.trim_end_matches(OPERATORS);
+    match &gap[start.len()..] {
+        "=" | "=>" => "",
+        // The end of an XML tag, or an arrow.
+        ">" if rest.starts_with("</") || start.ends_with('-') => "",
+        "~>" => ">=",
+        operator => operator,
+    }
+}
+
+/// Skips the bracket that ends a subscript or call before an assignment, as in `pins["a"] = "1.0"`.
+fn without_bracket(text: &str) -> &str {
+    let rest = ["\"]", "']", ")"].into_iter().find_map(|end| text.strip_prefix(end));
+    match rest {
+        Some(rest) if rest.trim_start().starts_with('=') || rest.starts_with(" >= ") => rest,
+        _ => text,
+    }
+}
+
+/// The versions and ranges that follow the punctuation at the start of `text`.
+///
+/// A single number, a commit or a variable counts only if a version `is_expected`.
+pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
+    let mut all = Vec::<String>::new();
+    let mut text = without_bracket(text);
+    loop {
+        let start = text.trim_start_matches(|c| PUNCTUATION.contains(c) || OPERATORS.contains(&c));
+        let gap = &text[..text.len() - start.len()];
+        let (word, rest) = split_word(start);
+        let operator = operator(gap, rest);
+        if gap.contains(" #") || gap.contains("://") || is_measurement(word) {
+            return all;
         }
-        if !self.text.contains(|c: char| c.is_ascii_digit()) || self.is_other_number() {
-            return Vec::new();
+        if is_expected && all.is_empty() {
+            if start.starts_with('$') || start.starts_with("{{") {
+                return vec![UNKNOWN.to_owned()];
+            }
+            if MOVING_TAGS.contains(&word) || pinned(word).is_some() {
+                return vec![word.to_owned()];
+            }
         }
-        let pointed;
-        let mut found = releases(self.text);
-        if found.is_empty() {
-            pointed = with_points(self.text);
-            found = releases(&pointed);
+        let word = with_points(word);
+        let is_version = match count_numbers(&word) {
+            0 => false,
+            1 => {
+                is_expected && (all.is_empty() || gap.contains(','))
+                    || matches!(operator, "^" | "~" | ">=" | "<")
+            }
+            // JSON has no quotes around a fraction.
+            2 => !gap.starts_with('"') || gap[1..].contains(QUOTES) || gap.contains(OPERATORS),
+            _ => true,
+        };
+        if !is_version || rest.starts_with('%') {
+            return all;
         }
-        let is_commit = self.text.len() == COMMIT_DIGITS && pinned(self.text).is_some();
-        if is_commit || found.is_empty() && self.is_single_version(after) {
-            found = vec![self.text];
-        }
-        if !found.is_empty() && self.is_in_interval() {
+        // An interval, as in `[1.0,2.0)` or `1.0 - 2.0`.
+        if gap.ends_with(['[', '(', ',']) && rest.starts_with(',') && !rest.starts_with(", ")
+            || gap.ends_with("(,")
+            || !all.is_empty() && gap == " - "
+        {
             return vec![UNKNOWN.to_owned()];
         }
-        found.into_iter().map(|version| format!("{}{version}", self.operator())).collect()
-    }
-
-    fn is_variable(self) -> bool {
-        let gap = self.gap.trim_end_matches([' ', '.']);
-        self.gap.ends_with('$')
-            || ["${", "$(", "{{", "%{", "#{"].iter().any(|mark| gap.ends_with(mark))
-    }
-
-    fn is_other_number(self) -> bool {
-        // As in `a-0:8.0`.
-        let is_epoch =
-            self.text.len() == 1 && self.rest.strip_prefix(':').is_some_and(starts_with_digit);
-        is_epoch || is_grouped_number(self.text) || LOCAL_ADDRESSES.contains(&self.text)
-    }
-
-    /// Whether a word with a digit, but without a point, may be a version.
-    fn is_single_version(self, after: After) -> bool {
-        let is_marked = self.text.strip_prefix('v').is_some_and(starts_with_digit);
-        match after {
-            After::Key => true,
-            After::Name => is_marked || starts_with_digit(self.text),
-            After::Other => {
-                // 0 and 1 are switches, and larger numbers are ports and sizes, unless they are dates.
-                let is_plausible =
-                    matches!(self.text.parse::<u32>(), Ok(2..100 | 20_000_000..21_000_000));
-                is_marked || is_plausible && self.gap.contains([':', '=', '>', '@', '"', '\''])
+        let is_bound = !operator.is_empty() && !gap.contains(QUOTES) && !gap.contains('|');
+        match all.last_mut() {
+            Some(range) if is_bound && range.starts_with(OPERATORS) => {
+                *range = format!("{range},{operator}{word}");
             }
+            _ => all.push(format!("{operator}{word}")),
         }
-    }
-
-    /// Whether the word is a bound, as in `[1.0,2.0)`, `1.0 - 2.0` and `1.0 <= v < 2.0`.
-    fn is_in_interval(self) -> bool {
-        let is_in_brackets = self.gap.ends_with(['[', '('])
-            && self.rest.starts_with(',')
-            && !self.rest.starts_with(", ");
-        is_in_brackets
-            || self.gap.ends_with("(,")
-            || self.text.contains("..")
-            || self.rest.starts_with(" <= ")
-            || self.rest.strip_prefix(" - ").is_some_and(starts_with_digit)
-    }
-
-    /// The comparison at the end of the gap. Assignments, arrows and the brackets of tags are none.
-    fn operator(&self) -> &str {
-        let gap = self.gap.trim_end();
-        let start = gap.trim_end_matches(OPERATORS);
-        match &gap[start.len()..] {
-            "=" | "=>" => "",
-            ">" if self.rest.starts_with('<') || start.ends_with('-') => "",
-            "<" if self.rest.starts_with('>') => "",
-            ">" | "~>" => ">=",
-            operator => operator,
-        }
-    }
-
-    /// Whether the word is a further part of the name or path before it.
-    fn continues_name(&self) -> bool {
-        self.gap.chars().all(|c| SEPARATORS.contains(&c) || c == '/')
-            && self.versions(After::Name).is_empty()
+        text = rest;
     }
 }
 
-/// Reads the text after a name.
-pub(super) fn beside(text: &str) -> Beside {
-    // Python's extras.
-    let extras = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
-    let text = extras.map_or(text, |parts| parts.1);
-    let mut words = words(text).peekable();
-    let ending = std::iter::from_fn(|| words.next_if(Word::continues_name)).last();
-    let is_of_name = ending.is_none_or(|word| is_key(word.text) || word.gap == "/");
-    let Some(&first) = words.peek() else { return Beside::default() };
-    let is_in_line = !first.gap.contains(['\n', '\r']) && !first.gap.contains(" #");
-    let is_assigned = first.gap.contains([':', '=', '@', '#', '$']) && !first.gap.contains("://");
-    let mut after = if is_of_name && is_in_line && is_assigned { After::Key } else { After::Name };
-    let mut versions = Vec::<String>::new();
-    for word in words {
-        let found = word.versions(after);
-        if found.is_empty() {
-            break;
-        }
-        let is_bound = word.gap.chars().all(|c| OPERATORS.contains(&c) || c == ',' || c == ' ');
-        for version in found {
-            match versions.last_mut() {
-                Some(range) if is_bound && range.starts_with('>') && version.starts_with('<') => {
-                    *range = format!("{range},{version}");
-                }
-                _ => versions.push(version),
-            }
-        }
-        after = After::Name;
-    }
-    let is_joined = !first.gap.contains(|c: char| c.is_whitespace() || QUOTES.contains(&c));
-    // A shorter number may be a part of the name, a port or a count, as in `glib-2.0`, `a:8080` and `a: 3`.
-    let is_suffix = first.gap.chars().all(|c| SEPARATORS.contains(&c));
-    let is_version = match count_numbers(first.text) {
-        0 => false,
-        1 => is_joined && !is_suffix && first.text.len() <= "v99".len(),
-        2 => !is_suffix,
-        _ => true,
-    };
-    let is_certain = is_version && is_of_name && is_in_line && !versions.is_empty();
-    Beside { versions, is_joined, is_certain }
+/// The version without a point that is all the rest of a field or folder, as in `node: "14"` and `postgresql-11`.
+pub(super) fn major(text: &str) -> Option<&str> {
+    let start = text.trim_start_matches(|c| " \t:=-_".contains(c) || QUOTES.contains(&c));
+    let gap = &text[..text.len() - start.len()];
+    let (word, rest) = split_word(start);
+    let is_whole = rest.trim().is_empty() || rest.starts_with(['"', '\'', ',', ']', '/']);
+    // 0 and 1 are switches, larger numbers are ports and sizes, and JSON has no quotes around a count.
+    let is_count = gap.starts_with('"') && !gap.ends_with(QUOTES);
+    let is_small = word.parse::<u8>().is_ok_and(|number| (2..100).contains(&number));
+    let is_marked = word.strip_prefix('v').is_some_and(|number| number.parse::<u32>().is_ok());
+    let is_date = word.starts_with("20") && word.len() >= "20YYMMDD".len();
+    let is_any = word == "*" && gap.ends_with(QUOTES) || MOVING_TAGS.contains(&word);
+    let is_version =
+        (is_small || is_date) && !is_count || is_marked || is_any || pinned(word).is_some();
+    (!gap.is_empty() && is_whole && is_version).then_some(word)
 }
 
-/// All versions in a text.
-pub(super) fn anywhere(text: &str) -> Vec<String> {
+/// The number that is the value of a line's first key, unless it is written like a count.
+pub(super) fn major_of_field(line: &str) -> Option<&str> {
+    let value = &line[line.find([':', '='])?..];
+    let word = major(value)?;
+    let is_count = value[1..].trim().trim_end_matches(',') == word && starts_with_digit(word);
+    let is_short = word.trim_start_matches('v').parse::<u8>().is_ok();
+    (is_short && !is_count).then_some(word)
+}
+
+/// The versions that follow keys such as `version`, `newTag` and `--rev`.
+pub(super) fn keyed(text: &str) -> Vec<String> {
     let mut all = Vec::new();
-    let mut follows_key = false;
-    for word in words(text) {
-        let is_value = follows_key && !word.gap.contains(['\n', '\r']);
-        let found = word.versions(if is_value { After::Key } else { After::Other });
-        follows_key = found.is_empty() && is_key(word.text);
+    let lower = text.to_ascii_lowercase();
+    for (before, word) in words(&lower) {
+        let key = word.trim_matches(['-', '_']);
+        let last_word = key.rsplit(['-', '_', '.']).next().unwrap_or(key);
+        let is_key = KEYS.contains(&last_word) || KEY_ENDINGS.iter().any(|one| key.ends_with(one));
+        if !is_key || is_other_subject(key) {
+            continue;
+        }
+        // A closing tag and the use of a variable have no value.
+        if ["</", "$", "${", "$("].iter().any(|end| before.ends_with(end)) {
+            continue;
+        }
+        let rest = &text[before.len() + word.len()..];
+        let value = rest.trim_start_matches(QUOTES).trim_start();
+        let is_field = word.starts_with('-')
+            || !before.contains(char::is_alphanumeric)
+            || rest.trim_start().starts_with([':', '=', '>', '"', '\'', '?', '(']);
+        let mut found = leading(rest, is_field);
+        if found.is_empty() && (key.ends_with("version") || key.ends_with("tag")) && is_label(value)
+        {
+            found.push(UNKNOWN.to_owned());
+        }
+        // Settings such as `default_version: latest` are about something else.
+        if last_word == "version" && key != last_word {
+            found.retain(|text| !MOVING_TAGS.contains(&text.as_str()));
+        }
         all.extend(found);
     }
     all
+}
+
+/// Whether a text assigns a word with a digit, as in `: jdk11`.
+fn is_label(text: &str) -> bool {
+    let Some(value) = text.strip_prefix([':', '=']) else { return false };
+    let (word, _) = split_word(value.trim_start().trim_start_matches(QUOTES));
+    word.contains(|c: char| c.is_ascii_digit())
+}
+
+/// The versions under any key or none, unless they are joined to another name.
+pub(super) fn unclaimed(text: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for (before, word) in words(text).filter(|one| is_release(one.1)) {
+        let head = before.trim_end_matches(|c| PUNCTUATION.contains(c) || OPERATORS.contains(&c));
+        let gap = &before[head.len()..];
+        let start = head.trim_end_matches(is_name_char);
+        let key = &head[start.len()..];
+        let is_joined =
+            gap.starts_with('@') || matches!(gap, ":" | "==" | ">=" | "<=" | "~=" | "<");
+        let is_of_name = is_joined && key.starts_with(char::is_alphabetic);
+        // A second bound was read with the first.
+        if is_of_name || is_other_subject(key) || is_release(key) {
+            continue;
+        }
+        // Texts have two numbers too, as in `Apache License 2.0` and `HTTP/1.1`.
+        let is_field = !matches!(gap, " " | "/")
+            || key.starts_with('-')
+            || !start.contains(char::is_alphanumeric);
+        if is_field || count_numbers(word) >= 3 {
+            all.extend(leading(&text[head.len()..], false));
+        }
+    }
+    all
+}
+
+/// Those of the [`unclaimed`] versions that have three numbers, and so can be little else.
+pub(super) fn unmistakable(text: &str) -> Vec<String> {
+    let mut all = unclaimed(text);
+    all.retain(|found| count_numbers(found.trim_start_matches(OPERATORS)) >= 3);
+    all
+}
+
+/// The versions among the parts of one word, as in `stable-1.20` and `jar:tests:4.2.0`.
+pub(super) fn within(word: &str) -> Vec<String> {
+    let parts = word.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+    parts.filter(|part| is_release(part)).map(str::to_owned).collect()
+}
+
+/// Whether a text begins with a variable that is named like a version, as in `-${VERSION}.zip`.
+pub(super) fn starts_with_variable(text: &str) -> bool {
+    let text = text.trim_start_matches(['-', '_', '/', 'v']);
+    let Some(name) = text.strip_prefix(['$', '%', '#', '{']) else { return false };
+    let name = split_word(name.trim_start_matches(['{', '(', ' '])).0.to_ascii_lowercase();
+    name.ends_with("version") || name.split(['_', '.']).any(|word| word.starts_with("ver"))
+}
+
+/// All words of a text that begin with three numbers.
+pub(super) fn anywhere(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c| !is_name_char(c)).filter(|word| count_numbers(word) >= 3 && is_release(word))
 }
 
 /// Interprets a result of this module by the rules of an ecosystem.
@@ -260,7 +287,6 @@ pub(super) fn interpret(text: &str, ecosystem: Ecosystem) -> Version {
     let is_prefix = count_numbers(text) < 3 && text.chars().all(|c| c.is_ascii_digit() || c == '.');
     match ecosystem {
         Docker | Actions => Version::of_reference(ecosystem, plain),
-        _ if digest(plain).is_some() => Version::Unknown,
         Maven if count_numbers(plain) == 0 => Version::Unknown,
         Maven => required(plain.trim_start_matches('v')),
         // Conda's `a=1.2` allows 1.2.3.

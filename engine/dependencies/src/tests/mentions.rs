@@ -51,7 +51,7 @@ fn a_name_that_no_reader_understands_is_a_mention() {
         ("x.io/a@<2", "go.sum", "x.io/a v1.0.0 h1:A=\nx.io/a v0.9.0/go.mod h1:A="),
         ("a", "Directory.Build.targets", "<PackageReference Include=\"A\" />"),
     ] {
-        assert_ne!(mentions(question, path, text), [], "{path}: {text}");
+        assert_eq!(mentions(question, path, text).len(), 1, "{path}: {text}");
     }
     let found = mentions("a", "a.sh", "true\n\tpip install a `b`\r\n");
     assert_eq!((found[0].line, found[0].text.as_str()), (2, "pip install a 'b'"));
@@ -112,75 +112,40 @@ fn a_version_needs_no_known_key_or_syntax() {
 }
 
 #[test]
-fn a_name_counts_within_a_longer_one_and_in_parts() {
-    for (question, text) in [
-        ("zork@<2", "id: zork.zork\nversion: 1.20"),
-        ("zork@<2", "import \"@preview/zork:1.20.0\""),
-        ("zork@<2", "libzork1=1.20"),
-        ("zork@<2", "zork-dev=1.20"),
-        ("zork@<2", "defaultZorkVersion = \"1.20\""),
-        ("zork@<2", "cmake -DZORK_VERSION=1.20"),
-        ("web-kit@<2", "webKitVersion=1.20"),
-        ("acme/zork@<2", "org = \"acme\"\nname = \"zork\"\nversion = \"1.20\""),
-        ("acme.zork@<2", "name: zork\nnamespace: acme\nversion: 1.20"),
-        ("x.io/acme/zork@<2", "run mirror.example/acme/zork:1.20.0"),
-        ("x.y:zork@<2", "zork = \"1.20\""),
-    ] {
-        assert_ne!(mentions(question, "stack.conf", text), [], "{text}");
-    }
-    assert_eq!(mentions("zork", "stack.conf", "zorking 1.20\nunzork 1.20"), []);
-    assert_eq!(mentions("acme/zork", "stack.conf", "other/zork 1.20"), []);
-}
-
-#[test]
-fn only_a_version_beside_the_name_excludes_the_others() {
-    for (text, is_mention) in [
-        ("a==2.1\nb==1.0", false),
-        ("A_VERSION=2.1.0\nB_VERSION=1.0.0", false),
-        ("a>=2.1,<3", false),
-        ("image: a:3\nversion: 1.0", false),
-        ("name: a\nversion: 2.1", false),
-        ("name: a\nversion: 2.1\npin: 1.0", true),
-        ("a: 3\nversion: 1.0", true),
-        ("name: a-3.0\nversion: 1.0", true),
-        ("a: [2.1, 1.0]", true),
-        ("require a from git\n  \"https://example.org/b\" @ \"v1.6.0\"", true),
-        ("spec: 'a' with: [\n  from: 'github://o/b:v1.4.7/src' ]", true),
-        ("name: a\nrev: 8f1e6a0", true),
-        ("a-3:1.0p1-10.el8", true),
-    ] {
-        assert_eq!(!mentions("a@<2", "stack.conf", text).is_empty(), is_mention, "{text}");
-    }
-}
-
-#[test]
-fn counts_addresses_and_the_versions_of_entries_make_no_mention() {
+fn a_word_is_no_mention_because_a_version_is_near() {
     for (path, text) in [
-        ("numbers.txt", "a = 1_234_000"),
-        ("ci.yml", "level: a\nlisten: 127.0.0.1\nport: 8080"),
-        ("requirements.txt", "a-b==0.1"),
-        ("package.json", "{\"dependencies\": {\"b.a\": \"1.0.0\", \"@types/a\": \"1.0.0\"}}"),
-        ("Cargo.toml", "[dependencies]\nb = { version = \"1.0\", features = [\"a\"] }"),
+        ("ci.yml", "- name: Print a summary\n  version: 1.20"),
+        ("ci.yml", "- id: a\n  uses: o/b@v1.2.3\n  with:\n    python-version: 3.9.1"),
+        ("ci.yml", "level: a\nlisten: 127.0.0.1\nlicense: Apache License 2.0"),
+        ("ci.yml", "a: https://example.org/1.2.3/b"),
+        ("ci.yml", "a: 1\nb: a://127.0.0.1"),
+        ("run.sh", "echo ${a}\nVERSION=1.20"),
+        ("run.sh", "x = a(b)\nVERSION=1.20"),
+        ("deps.bzl", "importpath = \"github.com/o/a\",\nversion = \"v1.0.0\","),
+        ("glide.yaml", "- package: github.com/o/a"),
+        ("run.sh", "a build --tag $IMAGE"),
+        ("run.sh", "scp a/target/a-1.0.jar host:"),
+        ("ci.yml", "- id: a\n  env:\n    TAG: ${{ inputs.tag }}"),
+        ("site.xml", "<title>Integration for the A 5.x client</title>"),
+        ("ci.yml", "id: a\nretries: 3"),
+        ("ci.yml", "run: a build --tag $IMAGE"),
+        ("requirements.txt", "b[a]==1.0\na-env-tag==0.1"),
+        ("bower.json", "{\n \"keywords\": [\"a\"],\n \"a\": [\"docs\"]\n}"),
+        ("package.json", "{\"repository\": \"o/a\"}"),
+        ("setup.py", "options = {'a': None}\nroot = base / 'a'"),
+        ("ci.yml", "- name: a\n- name: b\n- version: 1.20"),
+        ("package.json", "{\"dependencies\": {\"b.a\": \"1.0.0\"}}"),
+        ("index.html", "<a href=b>Version 1.0</a>"),
+        ("times.json", "{\"<a>\": 1.8864719867706299}"),
+        ("plot.ipynb", "{\n \"name\": \"a\",\n \"version\": 3\n}"),
+        ("benchmarks/names_sample.txt", "a==1.0"),
+        ("release-notes/VERSION-2.x", "Use a 1.0.90"),
     ] {
         assert_eq!(mentions("a", path, text), [], "{path}: {text}");
     }
+    assert_eq!(mentions("x.io/o/a", "run.sh", "run y.io/o/a:1.0.0"), []);
     let other = "<groupId>x.z</groupId>\n<artifactId>a</artifactId>\n<version>1.0</version>";
     assert_eq!(mentions("x.y:a", "tools.xml", &format!("<b>x.y</b>\n{other}")), []);
-}
-
-#[test]
-fn samples_and_scripts_are_searched() {
-    for path in [
-        "tests/data/index.json",
-        "testdata/pins.txt",
-        "docs/index.html",
-        "configure/RELEASE",
-        "vendor/b/METADATA",
-        "init.lua",
-        "src/app-dependencies.ts",
-    ] {
-        assert_ne!(mentions("a@<2", path, "a 1.20"), [], "{path}");
-    }
 }
 
 #[test]
@@ -194,22 +159,28 @@ fn words_comments_and_other_packages_are_no_mentions() {
         ("a", "package.json", "{\"keywords\": [\"a\"], \"scripts\": {\"b\": \"npx b a\"}}"),
         ("a", "ci.yml", "# pip install a\na: a\nmail: a@example.org\nrun: pip install b && a"),
         ("a", "README.md", "pip install a"),
+        ("a", "testdata/index.json", "[\"a==1.0.0\"]"),
         ("a", "tox.ini", "extras =\n    a"),
         ("a", "src/main.js", "load('a@1.0.0')"),
-        ("a", "node_modules/b/Makefile", "pip install a"),
-        ("x.y:a@<2", "buildSrc/A.kt", "val b = \"x.y:a:2.0\"\nval c = \"x.z:a:1.0\""),
+        ("a", "data.json", "{\"a\": 1.5, \"version\": \"1.0.0\"}"),
+        ("a@<2", "values.yaml", "- name: a\n  tag: 2.1.0\n- name: b\n  tag: 1.0.0"),
+        ("a", "vendor/x/Makefile", "pip install a"),
         ("a@<2", "tox.ini", "deps = a>=2.1"),
+        ("x.y:a@<2", "buildSrc/A.kt", "val a = \"x.y:a:2.0\"\nval b = \"x.z:a:1.0\""),
         ("x.y:a", "build.gradle", "api project(':a')\nexclude group: 'x.y', module: 'a'"),
         ("x.y:a", "build.gradle", "group = 'x.y'\nbase.archivesName = 'a'"),
+        ("x.io/a@<1", "deps.bzl", "importpath = \"x.io/a\",\nversion = \"v1.0.0\",\n)"),
+        ("pkg:pypi/a", "pom.xml", "<project><a>${b}</a></project>"),
         ("pkg:pypi/a", ".pre-commit-config.yaml", "- repo: https://forge.example/a/b"),
+        ("x.io/a", "vendor/x/WORKSPACE", "importpath = \"x.io/a\","),
         ("a", "bower.json", "{\"description\": \"A client\"}"),
         ("x.y:a", "MODULE.bazel", "bazel_dep(name = \"a\")\n# x.y"),
         ("x.y:a", "libs.versions.toml", "[bundles]\nb = ['a'] # x.y"),
         ("x.y:a", "pom.xml", exclusion),
         ("x.y:a", "pom.xml", own),
         ("pkg:npm/a", "Gemfile.lock", "a (1.0)"),
-        ("pkg:npm/a", "ci.yml", "run: pip install a==1.0"),
-        ("pkg:docker/a", "ci.yml", "run: docker run b a"),
+        ("pkg:npm/a", "ci.yml", "run: pip install a && npm install @s/a@1.0.0"),
+        ("pkg:docker/a", "ci.yml", "run: docker run b a\nimage: a-b:1"),
     ] {
         assert_eq!(mentions(question, path, text), [], "{path}: {text}");
     }
