@@ -140,7 +140,7 @@ const DOCUMENTS: &[&str] = &[
     "release",
 ];
 
-/// The folders with documents, whatever their format.
+/// Every file in these folders is a document.
 const DOCUMENT_FOLDERS: &[&str] = &["changes/**/*", "issue_template/**/*", "release-notes/**/*"];
 
 /// The first words in the names of build scripts.

@@ -89,7 +89,9 @@ impl<'t> Place<'t> {
         has_group: bool,
     ) -> bool {
         match ecosystem {
-            _ if self.has_scope() || joint.is_none() && self.is_exclusion() => false,
+            // npm, whose scopes make another name, joins no version with a colon.
+            _ if self.has_scope() && joint != Some(Joint::Colon) => false,
+            _ if joint.is_none() && self.is_exclusion() => false,
             // The repository's own build has made this file.
             _ if self.before().ends_with("target/") => false,
             // Python's metadata also lists what only an extra needs.

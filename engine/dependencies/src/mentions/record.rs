@@ -34,7 +34,7 @@ fn is_comment(line: &str) -> bool {
 }
 
 impl<'t> Place<'t> {
-    /// The record of which the name's line is a field.
+    /// Returns the record that has the name's line as a field.
     pub(super) fn record_around(&self) -> Record<'t> {
         let column = key_column(self.start);
         let mut record = self.record_below(column);
@@ -81,6 +81,11 @@ impl<'t> Place<'t> {
         lines.take_while(|line| {
             key_column(line) == indent(line) && !line.trim_start().starts_with(['{', '['])
         })
+    }
+
+    /// Returns the next line if its indentation continues the statement with the name.
+    pub(super) fn continuation(&self) -> Option<&'t str> {
+        self.lines_below().next().filter(|line| indent(line) > key_column(self.start))
     }
 
     fn lines_below(&self) -> impl Iterator<Item = &'t str> {

@@ -117,6 +117,7 @@ impl Place<'_> {
         self.in_statement(after, role, layout)
             .or_else(|| self.in_record(role, layout))
             .or_else(|| self.in_line(&[self.start, after], layout))
+            .or_else(|| self.in_line(&[self.continuation()?], layout))
     }
 
     /// The versions after a name that may belong to something else: a variable, or any near a name that is no common word.
@@ -254,7 +255,7 @@ impl Place<'_> {
         Stated::nearby(Vec::new(), versions::within(value))
     }
 
-    /// The last resort: versions with three numbers in parts of the line, whatever the words around them are.
+    /// Finds any version with three numbers in parts of a statement.
     fn in_line(&self, parts: &[&str], layout: Layout) -> Option<Stated> {
         // Sentences capitalise the names of products.
         if layout != Layout::Records

@@ -44,13 +44,24 @@ fn count_numbers(word: &str) -> usize {
     numbers.map_or(0, |numbers| numbers.split_terminator('.').count())
 }
 
-/// Returns `1.75.0` for `1_75_0`, and any other word as it is.
+/// Returns `1.75.0` for `1_75_0`, and any other word as it is, such as the number `1_234_000`.
 fn with_points(word: &str) -> String {
     let is_number = |part: &str| part.parse::<u32>().is_ok();
-    if word.matches('_').count() == 2 && word.split('_').all(is_number) {
+    let is_grouped = word.split('_').skip(1).all(|group| group.len() == 3);
+    if word.matches('_').count() == 2 && word.split('_').all(is_number) && !is_grouped {
         return word.replace('_', ".");
     }
     word.to_owned()
+}
+
+/// Skips the epoch that Linux distributions write before a version, as in `1:8.0`.
+fn without_epoch(text: &str) -> &str {
+    match text.split_once(':') {
+        Some((epoch, version)) if epoch.parse::<u8>().is_ok() && count_numbers(version) > 1 => {
+            version
+        }
+        _ => text,
+    }
 }
 
 fn is_measurement(word: &str) -> bool {
@@ -116,7 +127,7 @@ pub(super) fn leading(text: &str, is_expected: bool) -> Vec<String> {
     loop {
         let start = text.trim_start_matches(|c| PUNCTUATION.contains(c) || OPERATORS.contains(&c));
         let gap = &text[..text.len() - start.len()];
-        let (word, rest) = split_word(start);
+        let (word, rest) = split_word(without_epoch(start));
         let operator = operator(gap, rest);
         if gap.contains(" #") || gap.contains("://") || is_measurement(word) {
             return all;
@@ -238,7 +249,9 @@ pub(super) fn unclaimed(text: &str) -> Vec<String> {
         let key = &head[start.len()..];
         let is_joined =
             gap.starts_with('@') || matches!(gap, ":" | "==" | ">=" | "<=" | "~=" | "<");
-        let is_of_name = is_joined && key.starts_with(char::is_alphabetic);
+        // A URL with a version is the source of the record's package, whatever its last part is.
+        let is_of_url = start.rsplit(' ').next().is_some_and(|path| path.contains("://"));
+        let is_of_name = is_joined && key.starts_with(char::is_alphabetic) && !is_of_url;
         // A second bound was read with the first.
         if is_of_name || is_other_subject(key) || is_release(key) {
             continue;

@@ -102,6 +102,10 @@ fn a_version_needs_no_known_key_or_syntax() {
         ("a@<2", "vendor/manifest", "a 1.20"),
         ("x.io/o/a@<2", "values.yaml", "registry: x.io\nrepository: o/a\ntag: 1.20.0"),
         ("@s/a@<2", "stack.conf", "@s/a:1.20.0"),
+        ("a@<2", "paper.typ", "#import \"@s/a:1.20.0\": b"),
+        ("a@>1.10", "host.ks", "a-0:1.20p1-10.el8"),
+        ("a@<2", "stack.conf", "require a from git\n  \"https://example.org/b\" @ \"v1.20.0\""),
+        ("a@<2", "stack.conf", "use: 'a' with: [\n  from: 'git://example.org/b:v1.20.0/src' ]"),
         ("x.y:a-b@<2", "stack.conf", "get x/y/a-b/1.20"),
         ("x.y:a@<2", "stack.conf", "get \"x.y:a:jar:tests:1.20\""),
         // The version is the project's, so it excludes nothing.
@@ -114,6 +118,7 @@ fn a_version_needs_no_known_key_or_syntax() {
 #[test]
 fn a_word_is_no_mention_because_a_version_is_near() {
     for (path, text) in [
+        ("limits.toml", "a = 1_234_000"),
         ("ci.yml", "- name: Print a summary\n  version: 1.20"),
         ("ci.yml", "- id: a\n  uses: o/b@v1.2.3\n  with:\n    python-version: 3.9.1"),
         ("ci.yml", "level: a\nlisten: 127.0.0.1\nlicense: Apache License 2.0"),
