@@ -8,6 +8,13 @@ use crate::harness::{Cluster, Git, Server, escape};
 use crate::mcp::Agent;
 use crate::web::page;
 
+fn serve(git: &Git) -> Server {
+    let server = Server::start();
+    server.add(&git.url());
+    succeeded(&server.cli(&["repo", "status", "--wait"]));
+    server
+}
+
 /// Returns the sorted results of a search of the history, each as its subject and its path.
 #[track_caller]
 fn found(server: &Server, query: &str) -> Vec<String> {
@@ -34,8 +41,7 @@ fn the_present_owners_filter_commits_and_changes() {
     git.commit("move");
     git.write("CODEOWNERS", b"/pay/ @acme/pay\n/web/ @acme/web\n");
     git.commit("rules");
-    let server = Server::start();
-    server.add_whole(&git.url());
+    let server = serve(&git);
     let commits = |terms: &str| found(&server, &format!("type:commit {terms}"));
     assert_eq!(commits("file:has.owner(@acme/pay)"), ["both", "first", "move"]);
     assert_eq!(commits("file:has.owner(@acme/pay) -file:has.owner(@acme/web)"), ["first"]);
@@ -47,6 +53,7 @@ fn the_present_owners_filter_commits_and_changes() {
     git.write("CODEOWNERS", b"/web/ @acme/pay\n");
     git.commit("handover");
     succeeded(&server.cli(&["repo", "sync", "owner/shop", "--wait"]));
+    succeeded(&server.cli(&["repo", "status", "--wait"]));
     let paths = server.paths("type:diff fee file:has.owner(@acme/pay)");
     assert_eq!(paths, ["owner/shop:web/page.txt"]);
 }
@@ -75,8 +82,8 @@ fn with_authors(name: &str) -> Git {
 
 #[test]
 fn counts_by_author_equal_git_shortlog_in_every_interface() {
-    let (git, server) = (with_authors("shop"), Server::start());
-    server.add_whole(&git.url());
+    let git = with_authors("shop");
+    let server = serve(&git);
     for (query, arguments) in [
         ("type:commit", &["HEAD"][..]),
         ("type:commit fix", &["--grep=fix", "HEAD"]),
