@@ -45,7 +45,8 @@ fn backports(server: &Server, commit: &str) -> Value {
 #[test]
 fn the_first_tag_agrees_with_git_under_skewed_dates() {
     // Two lines that merge now and then, with commit times in no order, and more commits than fit one pass.
-    let (git, server) = (Git::new("shop"), Server::start());
+    let git = Git::new("shop");
+    let server = Server::start();
     let mut stream = String::new();
     for number in 1..=90_u32 {
         let branch = if number % 2 == 0 { "main" } else { "side" };
@@ -86,7 +87,8 @@ fn the_first_tag_agrees_with_git_under_skewed_dates() {
 
 #[test]
 fn every_interface_names_the_release_and_the_backports() {
-    let (git, server) = (Git::with_files("shop", &[("a", b"a")]), Server::start());
+    let git = Git::with_files("shop", &[("a", b"a")]);
+    let server = Server::start();
     for branch in ["release/1", "release/2", "release/3", "private"] {
         git.git(&["branch", branch]);
     }

@@ -5,7 +5,8 @@ use crate::harness::{Git, Server};
 
 #[test]
 fn a_finished_server_reports_its_sizes_and_offers_the_complete_query() {
-    let (large, huge) = ("a needle in a line\n".repeat(4_000), "needle\n".repeat(400_000));
+    let large = "a needle in a line\n".repeat(4_000);
+    let huge = "needle\n".repeat(400_000);
     let files = [
         ("vendor/a/a.go", large.as_bytes()),
         ("vendor/b/b.go", large.as_bytes()),

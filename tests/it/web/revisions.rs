@@ -52,7 +52,8 @@ fn links(text: &str) -> Vec<String> {
 
 #[test]
 fn all_links_stay_at_a_tag_or_commit() {
-    let (git, server) = (shop(), Server::start());
+    let git = shop();
+    let server = Server::start();
     server.add_whole(&git.url());
     let commit = git.git(&["rev-parse", "v1^{commit}"]).trim().to_owned();
     let starts = [
@@ -106,7 +107,8 @@ fn the_default_branch_stands_in_if_the_history_is_not_searched() {
 
 #[test]
 fn the_menu_offers_the_tags_that_can_be_read() {
-    let (git, server) = (shop(), Server::start());
+    let git = shop();
+    let server = Server::start();
     for name in ["v2", "v2.1", "v3"] {
         git.git(&["tag", name]);
     }
@@ -135,7 +137,8 @@ fn the_menu_offers_the_tags_that_can_be_read() {
 
 #[test]
 fn a_removed_path_leads_to_its_commit() {
-    let (git, server) = (shop(), Server::start());
+    let git = shop();
+    let server = Server::start();
     let [before, commit] =
         ["HEAD~1", "HEAD"].map(|one| git.git(&["rev-parse", one]).trim().to_owned());
     git.commit("later");

@@ -194,7 +194,8 @@ async fn commits(
     wanted: Wanted,
 ) -> Result<Response, Problem> {
     let name = repository.name.as_str();
-    let (base, revision) = (wanted.base.as_str(), or_default(repository, wanted.revision()));
+    let base = wanted.base.as_str();
+    let revision = or_default(repository, wanted.revision());
     let path = wanted.path();
     if base.is_empty() && !path.is_empty() {
         // That page can continue a walk that takes too long for one request.
@@ -276,7 +277,8 @@ async fn compare(
     wanted: Wanted,
 ) -> Result<Response, Problem> {
     let name = repository.name.as_str();
-    let (base, revision) = (wanted.base.trim(), or_default(repository, wanted.revision()));
+    let base = wanted.base.trim();
+    let revision = or_default(repository, wanted.revision());
     let mut fields = [("base", "From", base), ("rev", "To", revision)]
         .map(|(name, label, value)| Field { name, label, value, error: None });
     let (mut commits, mut status) = (Vec::new(), StatusCode::OK);
