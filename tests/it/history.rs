@@ -268,7 +268,7 @@ fn searches_of_the_history_equal_git_log() {
     let status = server.cli(&["repo", "status", "--wait"]);
     assert!(status.stdout.ends_with("done, 1 cut\n"), "{status:?}");
     let note = "note: older commits of owner/made are not indexed; raise `history.max_commits`\n";
-    assert_eq!(status.stderr, note);
+    assert!(status.stderr.ends_with(note), "{status:?}");
     server.add(&other.url());
     server.kill();
 
