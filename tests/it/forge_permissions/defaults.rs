@@ -186,6 +186,7 @@ fn an_entry_of_the_configuration_adds_repositories_only_while_it_is_there() {
     {
         let server = Server::start_in(data.path(), &ServerOptions::set(&[PLAIN, &entry]));
         soon("it is indexed", || server.paths("plan").len() == 1);
+        server.settled();
     }
     let root = forge.git.path().parent().unwrap().to_owned();
     std::os::unix::fs::symlink(forge.git.path().join(".git"), root.join("later.git")).unwrap();
