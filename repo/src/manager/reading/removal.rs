@@ -7,7 +7,6 @@ use aeterna_repo_boxed::boxed;
 
 use super::browse::HISTORY_CACHE_BYTES;
 use crate::git::{RemovalSearch, find_removal};
-use crate::manager::model::validation::check_path;
 use crate::manager::requests::operations::Operations;
 use crate::{ManagerError, blocking};
 
@@ -28,10 +27,10 @@ impl Operations<'_> {
             return Ok(RemovalSearch::Unknown);
         }
         self.manager.inner.wait_for_mirror(&reading.repository).await?;
-        let path = check_path(path)?.to_vec();
         blocking::run("removal", move || {
             reading.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
-                let mut search = find_removal(trees, &path, at.commit, Instant::now() + DEADLINE)?;
+                let until = Instant::now() + DEADLINE;
+                let mut search = find_removal(trees, &reading.path, at.commit, until)?;
                 if let RemovalSearch::Found(removal) = &mut search {
                     revisions.apply_mailmap(trees, [&mut removal.commit.author])?;
                 }

@@ -17,10 +17,7 @@ impl Operations<'_> {
         part: String,
         limit: usize,
     ) -> Result<Vec<ListedTag>, ManagerError> {
-        // The default branch may not be indexed.
-        let revisions = self.existing(id).await?.repository.revisions;
-        let first = revisions.first().map(|revision| revision.name.as_str());
-        let reading = self.prepare_read(id, first, b"").await?;
+        let reading = self.prepare_read(id, None, b"").await?.at_first_revision();
         blocking::run("tags", move || {
             reading.with_trees(1, |_, revisions, _| readable_tags(revisions, &part, limit))
         })
