@@ -51,11 +51,18 @@ pub struct ReleasedCommit {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Backport {
-    /// `original` if the requested commit was cherry-picked from this one, `backport` for the reverse, and otherwise
-    /// `sameChange`.
-    pub relation: String,
-    /// The commit with the same change.
+    pub relation: BackportRelation,
     pub commit: ReleasedCommit,
+}
+
+/// `original` if the requested commit was cherry-picked from this one, `backport` for the reverse, and otherwise
+/// `sameChange`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum BackportRelation {
+    Original,
+    Backport,
+    SameChange,
 }
 
 impl From<git::ReleasedCommit> for ReleasedCommit {
@@ -69,11 +76,11 @@ impl From<git::CommitReleases> for CommitReleases {
     fn from(found: git::CommitReleases) -> Self {
         let backports = found.backports.into_iter().map(|(relation, commit)| {
             let relation = match relation {
-                git::BackportRelation::Original => "original",
-                git::BackportRelation::Backport => "backport",
-                git::BackportRelation::SameChange => "sameChange",
+                git::BackportRelation::Original => BackportRelation::Original,
+                git::BackportRelation::Backport => BackportRelation::Backport,
+                git::BackportRelation::SameChange => BackportRelation::SameChange,
             };
-            Backport { relation: relation.to_owned(), commit: commit.into() }
+            Backport { relation, commit: commit.into() }
         });
         Self {
             commit: found.commit.into(),
@@ -128,10 +135,10 @@ impl ReleasedCommit {
 
 impl Backport {
     pub fn label(&self) -> &'static str {
-        match self.relation.as_str() {
-            "original" => "Original",
-            "backport" => "Backport",
-            _ => "Same change",
+        match self.relation {
+            BackportRelation::Original => "Original",
+            BackportRelation::Backport => "Backport",
+            BackportRelation::SameChange => "Same change",
         }
     }
 }
