@@ -25,7 +25,6 @@ pub struct Releases {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitReleases {
-    /// The requested commit.
     pub commit: ReleasedCommit,
     /// Other commits with the same change, including the original of a backport.
     pub backports: Vec<Backport>,

@@ -24,12 +24,11 @@ impl From<ListedTag> for TagEntry {
     }
 }
 
-/// Tags of a repository.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TagList {
     /// The tag with exactly the requested name, and then the others by their commits, the newest first.
     pub tags: Vec<TagEntry>,
-    /// Whether further tags match.
+    /// Whether `limit` has left out matching tags.
     pub has_more: bool,
 }

@@ -249,7 +249,7 @@ pub(super) fn unclaimed(text: &str) -> Vec<String> {
         let key = &head[start.len()..];
         let is_joined =
             gap.starts_with('@') || matches!(gap, ":" | "==" | ">=" | "<=" | "~=" | "<");
-        // A URL with a version is the source of the record's package, whatever its last part is.
+        // The version in a URL belongs to the record's package, even if the URL ends in another name.
         let is_of_url = start.rsplit(' ').next().is_some_and(|path| path.contains("://"));
         let is_of_name = is_joined && key.starts_with(char::is_alphabetic) && !is_of_url;
         // A second bound was read with the first.

@@ -98,7 +98,7 @@ pub struct ReleaseGraph {
     by_authorship: BTreeSet<(Authorship, usize)>,
     /// The commits that a commit's message names as its originals.
     originals: HashMap<usize, Vec<ObjectId>>,
-    /// The reverse of `originals`.
+    /// The cherry-picks of each original.
     picks: HashMap<ObjectId, Vec<usize>>,
     /// The commit and the creation time of each tag, by the object that its ref names.
     pub(super) tags: HashMap<ObjectId, Tip>,
@@ -286,7 +286,7 @@ impl OpenCommit {
 #[derive(Default)]
 pub(super) struct Descendants {
     commits: Vec<usize>,
-    /// The lowest of `commits`.
+    /// The lowest number in `commits`. No earlier commit can be a descendant.
     first: usize,
     /// For each commit from `first` on, a bit for each of `commits` that it contains.
     masks: Vec<u64>,

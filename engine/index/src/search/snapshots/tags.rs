@@ -1,7 +1,7 @@
 //! Compares the values of `rev:` with the names of tags that are not indexed.
 //!
-//! A name is searched wherever such a tag has it. A glob may match hundreds of releases, each of which would have to be
-//! indexed for the search, so it selects only indexed revisions, and the answer names the repositories with further tags.
+//! A plain name selects the tag in every repository. A glob selects only indexed revisions, because it may match hundreds
+//! of releases that would all have to be indexed first. The answer then names the repositories with further tags.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -34,7 +34,7 @@ type Name = (Arc<str>, Arc<str>);
 pub(super) struct HeldCredentials {
     tokens: HashMap<Uuid, HeldToken>,
     sessions: HashMap<Digest, HeldSession>,
-    /// `None` if the row is unreadable. A person who has never signed in has no entry at all.
+    /// `None` marks an unreadable row, while a missing key means that no sign-in is recorded.
     sign_ins: HashMap<Name, Option<HeldSignIn>>,
     sign_outs: HashMap<Name, i64>,
     texts: HashSet<Arc<str>>,
