@@ -1,7 +1,7 @@
 //! Runs `aeterna-drill`, the restore drill that operators schedule, in the same way as its systemd service does.
 
-use std::fs;
-use std::os::unix::fs::chown;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -45,6 +45,11 @@ impl Rehearsal {
         database: &DatabaseBackups,
     ) -> Result<String> {
         let account = postgres::account()?;
+        if let Some(user) = &account {
+            // A node without access control serves only the users who may read its data folder.
+            chown(node.data(), None, Some(user.gid.as_raw()))?;
+            fs::set_permissions(node.data(), Permissions::from_mode(0o750))?;
+        }
         let mut command = as_account(account.as_ref(), &self.folder.join(SCRIPTS[1]));
         bucket.prepare(&mut command);
         database.prepare(&mut command);
