@@ -1,5 +1,6 @@
-//! `aeterna search`: builds the query, fetches the pages of results, and prints notices about the answer.
+//! `aeterna search`: builds the query, and fetches and prints the pages of results.
 
+mod notices;
 mod other_kinds;
 mod pipe;
 mod quotes;
@@ -10,13 +11,13 @@ mod releases;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
-use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
+use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::kinds::OFFER_KINDS;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::names::{Name, take_definitions};
-use aeterna_node_api::notes::{ABOVE_RESULTS, FLAG_DEFINITION, Note};
+use aeterna_node_api::notes::ABOVE_RESULTS;
 use aeterna_node_api::order::Order as TimeOrder;
 use aeterna_node_api::pasted::{Certainty, PastedText, may_be_pasted};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
@@ -25,8 +26,8 @@ use aeterna_node_api::reading::{
 };
 use aeterna_node_api::report::{Completeness, total};
 use aeterna_node_api::search::{
-    Corrected, Count, LISTED_ITEMS, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, Relation, SearchAnswer,
-    SearchParameters, SearchResult, Skipped,
+    Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, Relation, SearchAnswer,
+    SearchParameters, SearchResult,
 };
 use aeterna_node_api::similar::OTHER_SPELLING;
 use aeterna_node_api::worth::several_words;
@@ -38,6 +39,8 @@ use aeterna_query::Query;
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 
+pub(crate) use self::notices::skipped_line;
+use self::notices::{print_first_notices, print_unexplained_gap};
 use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
@@ -524,103 +527,4 @@ fn print_facets_or_plan(
     }
     out.flush()?;
     Ok(exit_status(has_results, found.rest.completeness))
-}
-
-/// Prints the notes to standard error, so that they do not end up in a pipe.
-fn print_notices(answer: &SearchAnswer) {
-    print_first_notices(answer, usize::MAX).iter().for_each(|note| eprintln!("{note}"));
-}
-
-/// Prints `most` notes, and returns the others.
-fn print_first_notices(answer: &SearchAnswer, most: usize) -> Vec<String> {
-    print_unexplained_gap(answer);
-    let mut notes = printed_notes(answer);
-    notes.drain(..most.min(notes.len())).for_each(|note| eprintln!("{note}"));
-    notes
-}
-
-fn printed_notes(answer: &SearchAnswer) -> Vec<String> {
-    let (of_shards, others): (Vec<_>, Vec<_>) =
-        answer.skipped.iter().cloned().partition(is_of_failed_shards);
-    let mut notes = Note::all(&answer.alerts, &others, LISTED_ITEMS);
-    Note::put_first(&mut notes);
-    let printed = notes.iter().enumerate().map(|(index, note)| {
-        let label = if note.is_gap { "incomplete" } else { "note" };
-        let mut text = format!("{label}: {}", printable(note.to_string().as_bytes()));
-        // A rewrite that several notes share is printed after the last of them.
-        if let Some(rewrite) = &note.rewrite
-            && answer.corrected.is_none()
-            // That note already shows the line which its rewrite would find.
-            && note.code != FLAG_DEFINITION
-            && notes[index + 1..].iter().all(|later| later.rewrite != note.rewrite)
-        {
-            text.extend(["\n  try: ", printable(rewrite.as_bytes()).as_str()]);
-        }
-        text
-    });
-    of_shards.iter().map(skipped_line).chain(printed).collect()
-}
-
-fn print_unexplained_gap(answer: &SearchAnswer) {
-    if !answer.complete && answer.skipped.is_empty() {
-        eprintln!("incomplete: some files that may match were not searched");
-    }
-}
-
-fn is_of_failed_shards(skipped: &Skipped) -> bool {
-    repositories_of_failed_shards(skipped).is_some()
-}
-
-fn repositories_of_failed_shards(skipped: &Skipped) -> Option<String> {
-    let repositories = skipped.repositories.as_ref()?;
-    let has_failed = skipped.is_of_shards() && skipped.reason != GapReason::IndexStale.as_str();
-    (has_failed && !repositories.names.is_empty()).then(|| repositories.list())
-}
-
-pub(crate) fn skipped_line(skipped: &Skipped) -> String {
-    let line = match repositories_of_failed_shards(skipped) {
-        Some(names) => {
-            // Only the JSON output has the full reason.
-            let reason = skipped.brief.as_ref().unwrap_or(&skipped.message);
-            format!("not searched: {names} ({reason})")
-        }
-        None => format!("incomplete: {}", skipped.sentence()),
-    };
-    printable(line.as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn answer(reasons: &[&str]) -> SearchAnswer {
-        let count = json!({"value": 0, "relation": "gte"});
-        let shards = json!({"total": 2, "answered": 1, "failed": 1});
-        let skipped = reasons.iter().map(|reason| {
-            json!({
-                "reason": reason, "cause": reason, "subjects": [{"shard": 4}, {"shard": 5}],
-                "message": "node-4 does not answer: why", "brief": "node-4 does not answer",
-                "items": ["shard 4", "shard 5"],
-            })
-        });
-        serde_json::from_value(json!({
-            "results": [], "complete": false, "skipped": skipped.collect::<Vec<_>>(), "alerts": [], "nextCursor": null,
-            "stats": {
-                "matchCount": count, "lineCount": count, "documentCount": count, "durationMs": 1, "shards": shards,
-            },
-        }))
-        .unwrap()
-    }
-
-    #[test]
-    fn repositories_that_were_not_searched_are_named() {
-        let mut skipped = answer(&["shardUnavailable"]).skipped.remove(0);
-        assert_eq!(skipped_line(&skipped), "incomplete: node-4 does not answer: why");
-        let named = json!({"names": ["a/b", "a/c"], "count": {"value": 5, "relation": "eq"}});
-        skipped.repositories = serde_json::from_value(named).unwrap();
-        let line = skipped_line(&skipped);
-        assert_eq!(line, "not searched: a/b, a/c and 3 more (node-4 does not answer)");
-    }
 }

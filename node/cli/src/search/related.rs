@@ -10,7 +10,8 @@ use aeterna_node_cli_print::spool::SpooledAnswer;
 use aeterna_query::Query;
 use anstyle::Style;
 
-use super::{Search, print_facets_or_plan, print_notices};
+use super::notices::print_notices;
+use super::{Search, print_facets_or_plan};
 use crate::listing::listing_for;
 use crate::outcome::{Gaps, exit_status};
 use crate::query::{count, wants_all};
