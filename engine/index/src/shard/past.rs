@@ -5,22 +5,22 @@
 //! they are never uploaded and do not outlive the process. In the history, such a revision holds the indexed commits
 //! that it reaches.
 
+mod source;
 mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::ErrorKind;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use aeterna_query::PastRevision;
 use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use uuid::Uuid;
 
+pub use self::source::{CommitSource, RevisionSource, SourceError};
 pub(crate) use self::versions::{Facts, FileFilter};
 use self::versions::{Filtering, Sets, Verdicts, Version};
 use super::apply::Locator;
@@ -28,7 +28,8 @@ use super::commits::reached_documents;
 use super::manifest::{RevisionState, SegmentEntry};
 use super::snapshot::{Loaded, Snapshot};
 use super::{now_ms, shard_number};
-use crate::document::{ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionName};
+use crate::IndexError;
+use crate::document::{FileEntry, RepositoryId, RepositoryInfo, RevisionName};
 use crate::options::{ProgressSink, ShardOptions};
 use crate::search::Cancel;
 use crate::segment::Segment;
@@ -39,7 +40,6 @@ use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
 use crate::segment::tables::Layout;
 use crate::sort::SharedSort;
-use crate::{CommitKey, IndexError};
 
 /// Maximum content of the temporary segments of one search.
 pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
@@ -61,99 +61,6 @@ const SEGMENT_FILES: usize = 1_024;
 /// Number of the first temporary segment. It is higher than the number of any segment of a shard.
 const FIRST_ID: u64 = 1 << 62;
 const BUILD_LOCKS: usize = 16;
-
-/// Reason why a source cannot look up a commit.
-#[derive(Debug)]
-pub enum SourceError {
-    /// The history must be restored first.
-    Archived,
-    /// Any other reason, for people.
-    Unreadable(String),
-}
-
-impl From<String> for SourceError {
-    fn from(why: String) -> Self {
-        Self::Unreadable(why)
-    }
-}
-
-/// Gives searches access to commits that are not indexed. Errors are shown to the caller of the search.
-pub trait RevisionSource: Send + Sync {
-    /// Returns whether searches may read commits that are not indexed.
-    fn is_enabled(&self) -> bool;
-
-    /// Returns the names of all tags of a repository, if they can be read without opening it or waiting. `indexed` are
-    /// the commits of its indexed revisions.
-    fn tags_at_hand(
-        &self,
-        repository: RepositoryId,
-        indexed: &BTreeMap<RevisionName, String>,
-    ) -> Option<Vec<String>>;
-
-    /// Opens a repository, given the commits of its indexed revisions.
-    ///
-    /// # Errors
-    /// When its history cannot be read on this node.
-    fn open(
-        &self,
-        repository: &RepositoryInfo,
-        indexed: BTreeMap<RevisionName, String>,
-    ) -> Result<Box<dyn CommitSource>, SourceError>;
-}
-
-/// The commits of one repository. Its methods fail when `stop` returns true.
-pub trait CommitSource {
-    /// Returns the id of a commit in hex, or `None` if no commit that may be read has this name.
-    ///
-    /// # Errors
-    /// When the name is ambiguous, or the history cannot be read.
-    fn resolve(
-        &self,
-        wanted: &PastRevision,
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Option<String>, SourceError>;
-
-    /// Returns the names of all tags.
-    ///
-    /// # Errors
-    /// When some may be unknown.
-    fn tags(&self) -> Result<Vec<String>, String>;
-
-    /// Lists every file of a commit.
-    ///
-    /// # Errors
-    /// When the commit cannot be read.
-    fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String>;
-
-    /// Lists the files of several commits, each with the positions of consecutive commits that have it.
-    fn list_versions(
-        &self,
-        commits: &[&str],
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Vec<(FileEntry, Range<usize>)>, String> {
-        let mut all = Vec::new();
-        for (place, commit) in commits.iter().enumerate() {
-            all.extend(self.list(commit, stop)?.into_iter().map(|file| (file, place..place + 1)));
-        }
-        Ok(all)
-    }
-
-    /// Lists a commit and its ancestors. The walk ends at commits that are older than `since`, in seconds since 1970.
-    ///
-    /// # Errors
-    /// When the history cannot be read. The default implementation always fails.
-    fn ancestors(
-        &self,
-        _commit: &str,
-        _since: u32,
-        _stop: &dyn Fn() -> bool,
-    ) -> Result<Vec<CommitKey>, String> {
-        Err("the ancestors of commits are not known".to_owned())
-    }
-
-    /// Returns the source of the files' contents.
-    fn contents(&self) -> Box<dyn ContentSource + '_>;
-}
 
 /// The commits of one repository that a search asks for.
 pub(crate) struct Wanted {
