@@ -4,11 +4,11 @@
 //! show deleted issues, nor edited or deleted comments; see [`inventory`] and [`comments`].
 
 mod comments;
+mod documents;
 mod inventory;
 mod polls;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration as Time, Instant};
@@ -19,7 +19,7 @@ use aeterna_forge::{
 };
 use aeterna_index::Ticket;
 use aeterna_query::TicketKind;
-use aeterna_repo::git::{Document, DocumentText, GitError};
+use aeterna_repo::git::{Document, GitError};
 use aeterna_repo::{DocumentSink, DocumentSource, Documents, ManagerError, OpenPullRequests, Wiki};
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,8 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use self::comments::Comments;
+pub(super) use self::documents::digest;
+use self::documents::document;
 use self::inventory::Inventory;
 use super::accounts::Accounts;
 use super::client::fetch_error;
@@ -544,17 +546,6 @@ pub(super) fn forge_failure(url: &str, error: &ForgeError) -> ManagerError {
     fetch_error(format!("the issues of {url}"), error)
 }
 
-/// Returns a digest that detects changed documents.
-pub(super) fn digest(document: &Document) -> u64 {
-    let text = match &document.text {
-        DocumentText::New(text) => Some(text),
-        DocumentText::Of(_) | DocumentText::Gone => None,
-    };
-    let mut hasher = DefaultHasher::new();
-    (&document.name, text).hash(&mut hasher);
-    hasher.finish()
-}
-
 /// Returns the author in the path of an issue or pull request, in lower case.
 fn author(path: &str) -> Option<String> {
     let ticket = Ticket::of_path(path.as_bytes())?;
@@ -566,37 +557,4 @@ fn author(path: &str) -> Option<String> {
 fn logins(ticket: &ForgeTicket, comments: &[Comment]) -> BTreeSet<String> {
     let all = comments.iter().map(|comment| &comment.author).chain([&ticket.author]);
     all.filter(|login| !login.is_empty()).map(|login| login.to_lowercase()).collect()
-}
-
-/// Creates the document. Its text has the title and number in the first line, then everything that
-/// people wrote.
-fn document(source: &ForgeTicket, comments: &[Comment]) -> Document {
-    let kind = if source.is_pull { TicketKind::PullRequest } else { TicketKind::Issue };
-    let ticket = Ticket {
-        kind,
-        number: Some(source.number),
-        title: source.title.clone(),
-        state: source.state.clone(),
-        author: source.author.clone(),
-        labels: source.labels.clone(),
-        milestone: source.milestone.clone(),
-        url: source.link.clone(),
-        created_at: Some(source.created_at.unix_timestamp()),
-        updated_at: source.updated_at.unix_timestamp(),
-        shown_with: None,
-    };
-    let title = source.title.replace(['\n', '\r'], " ");
-    let mut text = format!("{title} #{}\n\n{}\n", source.number, source.body.replace("\r\n", "\n"));
-    for Comment { author, created_at, body } in comments {
-        let body = body.replace("\r\n", "\n");
-        text.push_str(&format!("\n{author}, {}:\n{body}\n", created_at.date()));
-    }
-    Document {
-        branch: kind.branch(),
-        folder: Ticket::folder(source.number),
-        name: ticket.name(),
-        text: DocumentText::New(text),
-        author: source.author.clone(),
-        changed_at: source.updated_at.unix_timestamp(),
-    }
 }
