@@ -301,28 +301,91 @@ fn a_restriction_follows_a_redirect_on_a_forge_that_is_not_connected() {
     assert_eq!(fixture.found(&fixture.bob), ["acme/fork", "acme/pay"]);
 }
 
+/// A connected list of URLs on the fixture's host.
+struct UrlList<'a> {
+    fixture: &'a Fixture,
+    url: String,
+    lines: Arc<Mutex<Vec<String>>>,
+}
+
+impl<'a> UrlList<'a> {
+    /// Waits until the repositories are indexed. `names` are sorted.
+    fn connect(fixture: &'a Fixture, names: &[&str]) -> Self {
+        let lines = Arc::new(Mutex::new(Vec::<String>::new()));
+        let served = Arc::clone(&lines);
+        let address =
+            server::serve(move |_| Some(Response::new(200, served.lock().unwrap().join("\n"))));
+        let list = Self { fixture, url: format!("http://{}/list.txt", address.unwrap()), lines };
+        list.write(names);
+        let arguments = ["connect", list.url.as_str(), "--kind=list", "--permissions=policies"];
+        fixture.guarded.output(ADMINISTRATOR, &arguments);
+        soon("the list is indexed", || fixture.found(ADMINISTRATOR) == names);
+        list
+    }
+
+    fn write(&self, names: &[&str]) {
+        let mut urls = Vec::new();
+        for name in names {
+            self.fixture.repository(0, name);
+            urls.push(self.fixture.url_of(name));
+        }
+        *self.lines.lock().unwrap() = urls;
+    }
+
+    fn change_to(&self, names: &[&str]) {
+        self.write(names);
+        self.fixture.guarded.output(ADMINISTRATOR, &["connect", "sync", &self.url]);
+    }
+}
+
 #[test]
 fn a_restriction_follows_a_rename_in_a_list_of_urls() {
     let fixture = Fixture::start(&[]);
-    let guarded = &fixture.guarded;
-    let [old, new, fork] = ["hr/pay", "acme/pay", "acme/fork"].map(|name| {
-        fixture.repository(0, name);
-        fixture.url_of(name)
-    });
-    let lines = Arc::new(Mutex::new(format!("{old}\n{fork}")));
-    let served = Arc::clone(&lines);
-    let list = server::serve(move |_| Some(Response::new(200, served.lock().unwrap().clone())));
-    let url = format!("http://{}/list.txt", list.unwrap());
     fixture.forbid_hr();
-    guarded.output(ADMINISTRATOR, &["connect", &url, "--kind=list", "--permissions=policies"]);
-    soon("both are indexed", || fixture.found(ADMINISTRATOR) == ["acme/fork", "hr/pay"]);
+    let list = UrlList::connect(&fixture, &["acme/fork", "hr/pay"]);
 
     fixture.redirect("hr/pay", "acme/pay");
-    *lines.lock().unwrap() = format!("{new}\n{fork}");
-    guarded.output(ADMINISTRATOR, &["connect", "sync", &url]);
+    list.change_to(&["acme/fork", "acme/pay"]);
     soon("the new one is indexed", || fixture.found(ADMINISTRATOR) == ["acme/fork", "acme/pay"]);
-    soon("it has the former name", || {
-        guarded.output(ADMINISTRATOR, &["policy", "former-names"]).contains("hr/pay")
+    assert_eq!(fixture.found(&fixture.bob), ["acme/fork"]);
+    assert!(fixture.guarded.output(ADMINISTRATOR, &["policy", "former-names"]).contains("hr/pay"));
+}
+
+#[test]
+fn a_new_url_in_a_list_waits_until_a_dropped_one_answers() {
+    let fixture = Fixture::start(&[]);
+    let guarded = &fixture.guarded;
+    fixture.forbid_hr();
+    let list = UrlList::connect(&fixture, &["acme/fork", "hr/pay"]);
+
+    fixture.forge.host.fail_below("/hr/pay.git");
+    fixture.redirect("hr/pay", "acme/pay");
+    let all = ["acme/docs", "acme/fork", "acme/pay"];
+    list.change_to(&all);
+    soon("the check fails", || guarded.server.log().contains("has left its list was renamed"));
+    soon("the new one has had a job", || {
+        let shown = guarded.cli(ADMINISTRATOR, &["repo", "show", "acme/pay", "--json"]);
+        shown.stdout.contains("postponed")
+            || fixture.found(ADMINISTRATOR).contains(&"acme/pay".to_owned())
     });
-    soon("Bob finds only the fork", || fixture.found(&fixture.bob) == ["acme/fork"]);
+    assert!(!fixture.found(&fixture.bob).contains(&"acme/pay".to_owned()));
+
+    fixture.forge.host.fail_below("/nothing");
+    soon("the new ones are indexed", || fixture.found(ADMINISTRATOR) == all);
+    assert_eq!(fixture.found(&fixture.bob), ["acme/docs", "acme/fork"]);
+}
+
+#[test]
+fn a_repository_that_returns_to_a_list_gets_the_names_that_redirect_to_it() {
+    let fixture = Fixture::start(&[]);
+    fixture.forbid_hr();
+    let list = UrlList::connect(&fixture, &["acme/pay", "hr/pay"]);
+    list.change_to(&["hr/pay"]);
+    soon("it is hidden", || fixture.found(ADMINISTRATOR) == ["hr/pay"]);
+
+    fixture.redirect("hr/pay", "acme/pay");
+    fixture.guarded.output(ADMINISTRATOR, &["repo", "sync", "hr/pay", "--wait"]);
+    list.change_to(&["acme/pay", "hr/pay"]);
+    soon("it is back", || fixture.found(ADMINISTRATOR) == ["acme/pay", "hr/pay"]);
+    soon("Bob finds neither", || fixture.found(&fixture.bob).is_empty());
 }
