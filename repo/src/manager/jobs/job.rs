@@ -15,7 +15,8 @@ use crate::catalog::forge_budgets::LIMITED;
 use crate::catalog::{ArchivePhase, Job, JobKind, now};
 use crate::manager::mirrors::retirement;
 use crate::manager::model::types::duration_millis;
-use crate::manager::sources::{pull_requests, redirects};
+use crate::manager::sources::pull_requests;
+use crate::manager::sources::redirects::{self, DroppedCheck};
 use crate::manager::state::attempts::{self, Attempt, POSTPONED, Refusal, SET_ASIDE, Work};
 use crate::manager::state::git_remotes::UNREACHABLE_CODES;
 use crate::manager::state::inner::Inner;
@@ -87,7 +88,13 @@ async fn run_steps(
         }
     }
     let is_new = kind == Kind::Git && !record.removed && record.repository.indexed_at.is_none();
-    if is_new && redirects::inherit_names(inner, id).await? {
+    if is_new && let Some(delay) = redirects::hold_delay(inner, &record.repository).await? {
+        return wait_for_dropped(inner, job, delay).await;
+    }
+    // A hidden repository returns in this state, and got no names while it was hidden.
+    let may_have_returned =
+        kind == Kind::Git && !record.removed && record.repository.state == State::Approved;
+    if (is_new || may_have_returned) && redirects::inherit_names(inner, id).await? {
         record = inner.catalog.record(id).await?.unwrap_or(record);
     }
     let archive = inner.catalog.archive(id).await?;
@@ -168,8 +175,18 @@ async fn unindex(
     .await?;
     inner.backlog.maintenance.remove(id);
     inner.backlog.maintenance.wake();
-    redirects::check_dropped(inner, repository).await?;
-    Ok(inner.ownership.catalog_of(id)?.set_unindexed(job).await?)
+    match redirects::check_dropped(inner, job, repository).await? {
+        DroppedCheck::Ended => Ok(inner.ownership.catalog_of(id)?.set_unindexed(job).await?),
+        DroppedCheck::Postponed => Ok(()),
+    }
+}
+
+/// Postpones the first job of a repository that may have former names. That costs no attempt.
+async fn wait_for_dropped(inner: &Inner, job: &Job, delay: Duration) -> Result<(), ManagerError> {
+    let message = "postponed until the URLs that its list has dropped are checked for a rename";
+    let next = now() + duration_millis(delay);
+    let catalog = inner.ownership.catalog_of(job.repository)?;
+    Ok(catalog.job_failed(job, job.attempts, (POSTPONED, message), Some(next)).await?)
 }
 
 async fn record_failure(
