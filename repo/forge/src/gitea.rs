@@ -410,6 +410,40 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn disabled_users_read_nothing_if_the_credential_sees_their_states() {
+        const COLLABORATORS: &str = r#"[{"login":"bob","active":false,"prohibit_login":false},
+            {"login":"eve","active":true,"prohibit_login":false}]"#;
+        macro_rules! answers {
+            ($status:literal, $viewer:literal) => {
+                &[
+                    ("/api/v1/user", $status, $viewer),
+                    (
+                        "/api/v1/users/acme",
+                        200,
+                        r#"{"login":"acme","active":false,"prohibit_login":false}"#,
+                    ),
+                    ("/api/v1/repositories/7", 200, REPOSITORY),
+                    ("/api/v1/repos/acme/app/collaborators?limit=50", 200, COLLABORATORS),
+                    ("/api/v1/repos/acme/app/collaborators?limit=50&page=2", 200, "[]"),
+                ]
+            };
+        }
+        for (answers, expected) in [
+            (answers!(200, r#"{"login":"eve","is_admin":true}"#), Some("eve")),
+            (answers!(200, r#"{"login":"eve","is_admin":false}"#), Some("acme bob eve")),
+            (answers!(403, "{}"), Some("acme bob eve")),
+            (answers!(500, "{}"), None),
+        ] {
+            let server = FakeForge::start(answers).await;
+            let forge = server.client(Kind::Gitea, "acme");
+            let repository = forge.repository("7").await.unwrap().unwrap();
+            let readers = forge.readers(&repository).await.ok();
+            let logins = readers.map(|readers| Vec::from_iter(readers.code).join(" "));
+            assert_eq!(logins.as_deref(), expected);
+        }
+    }
+
+    #[tokio::test]
     async fn a_repository_is_no_more_visible_than_its_owner() {
         macro_rules! of {
             ($id:literal, $visibility:literal) => {

@@ -11,6 +11,7 @@ use crate::tokens::provider::Provider;
 const APP: [&str; 1] = ["acme/app"];
 
 const USERS: &str = "/api/v1/users/search";
+const VIEWER: &str = "/api/v1/user";
 
 fn user(id: u32, login: &str) -> Value {
     json!({"id": id, "login": login, "is_admin": false, "active": true, "restricted": false, "prohibit_login": false})
@@ -24,7 +25,9 @@ fn with(mut user: Value, field: &str, value: bool) -> Value {
 /// Lists users as an administrator sees them.
 fn list_users(forge: &Forge, users: &[Value]) {
     let mut all = users.to_vec();
-    all.push(with(user(99, "root"), "is_admin", true));
+    let root = with(user(99, "root"), "is_admin", true);
+    forge.host.set_answer(VIEWER, Some(root.clone()));
+    all.push(root);
     forge.host.set_answer(USERS, Some(json!({"ok": true, "data": all})));
 }
 
@@ -122,6 +125,7 @@ fn only_members_find_an_internal_repository_while_the_states_of_accounts_are_unk
     // Without an administrator's token, everyone else appears inactive.
     let users = json!({"ok": true, "data": [with(user(2, "bob"), "active", false)]});
     fixture.forge.host.set_answer(USERS, Some(users));
+    fixture.forge.host.set_answer(VIEWER, Some(user(1, "ann")));
     fixture.shown_to_ann("acme/app");
     fixture.sync();
     soon("only Ann finds it", || is_told() && fixture.found(&fixture.ann) == APP);

@@ -6,7 +6,7 @@ use aws_lc_rs::hmac;
 use serde_json::{Value, json};
 
 use super::{Fixture, PRIVATE};
-use crate::access::{ADMINISTRATOR, signed, token_file};
+use crate::access::{ADMINISTRATOR, Guarded, signed, token_file};
 use crate::account_links::Gitea;
 use crate::credentials::{PLAIN, add_password};
 use crate::forges::{soon, succeeded};
@@ -221,4 +221,47 @@ fn a_member_who_is_removed_on_gitea_loses_the_code_on_three_nodes() {
         assert!(!finds(&ann).contains(&Some(true)));
     }
     cluster.wait_until("Bob keeps it", || finds(&bob) == [Some(true); 3]);
+}
+
+#[test]
+fn a_member_who_is_disabled_on_gitea_loses_a_private_repository() {
+    let gitea = Gitea::require();
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE]);
+    // Several runs may share the forge.
+    let owner = format!("off-{}-{}", std::process::id(), guarded.server.address.port());
+    gitea.call("POST", "orgs", &json!({"username": owner}));
+    let new = json!({"name": "app", "private": true, "auto_init": true, "description": "a plan"});
+    gitea.call("POST", &format!("orgs/{owner}/repos"), &new);
+    let new = json!({"name": "web", "includes_all_repositories": true, "permission": "read", "units": ["repo.code"]});
+    let team = gitea.call("POST", &format!("orgs/{owner}/teams"), &new).json();
+    let members = format!("teams/{}/members", team["id"]);
+    let collaborators = format!("repos/{owner}/app/collaborators");
+    let tokens = [("ann", &members), ("bob", &collaborators), ("eve", &members)].map(|(name, list)| {
+        let login = format!("{name}-{owner}");
+        let new = json!({"username": login, "email": format!("{login}@example.test"), "password": "a long password"});
+        gitea.call("POST", "admin/users", &new);
+        gitea.call("PUT", &format!("{list}/{login}"), &json!({}));
+        guarded.token("default", &login, "developer")
+    });
+    let host = gitea.address.to_string();
+    let mut add = guarded.server.command(&["credential", "add", &host]);
+    add.env("AETERNA_TOKEN", ADMINISTRATOR);
+    succeeded(&add_password(add, &gitea.token));
+    let url = format!("http://{host}/{owner}");
+    guarded.output(ADMINISTRATOR, &["connect", &url, "--permissions", "forge", "--wait"]);
+    let finds = || tokens.each_ref().map(|token| !guarded.found(token, "plan").is_empty());
+    soon("all find it", || finds() == [true; 3]);
+
+    for (name, field, value, expected) in [
+        ("ann", "active", false, [false, true, true]),
+        ("bob", "prohibit_login", true, [false, false, true]),
+        ("ann", "active", true, [true, false, true]),
+    ] {
+        let login = format!("{name}-{owner}");
+        let mut change = json!({"login_name": login, "source_id": 0});
+        change[field] = json!(value);
+        gitea.call("PATCH", &format!("admin/users/{login}"), &change);
+        guarded.output(ADMINISTRATOR, &["connect", "sync", &url, "--wait"]);
+        soon(&format!("{field} of {name} is {value}"), || finds() == expected);
+    }
 }
