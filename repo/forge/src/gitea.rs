@@ -44,37 +44,19 @@ pub(crate) struct Gitea {
     /// The ids of the owners of the listed repositories, by the id of the repository.
     repository_owners: Mutex<HashMap<String, u64>>,
     members: MemberCache,
-    /// `None` if the server does not list its users.
-    users: OnceCell<Option<Users>>,
+    /// Whether the credential is an administrator's; asked at first use.
+    is_administrator: OnceCell<bool>,
 }
 
 #[derive(Deserialize)]
 struct User {
-    id: u64,
+    id: Option<u64>,
     login: String,
-    restricted: bool,
+    restricted: Option<bool>,
     /// This field and the following ones are false for other users, unless the credential is an administrator's.
-    is_admin: bool,
-    active: bool,
-    prohibit_login: bool,
-}
-
-struct Users {
-    /// By login name in lower case, without the users who are known to be unable to sign in.
-    enabled: HashMap<String, User>,
-    has_states: bool,
-}
-
-impl Users {
-    fn new(mut all: Vec<User>) -> Self {
-        // An administrator's list has at least that administrator.
-        let has_states = all.iter().any(|user| user.is_admin);
-        if has_states {
-            all.retain(|user| user.active && !user.prohibit_login);
-        }
-        let enabled = all.into_iter().map(|user| (user.login.to_lowercase(), user)).collect();
-        Self { enabled, has_states }
-    }
+    is_admin: Option<bool>,
+    active: Option<bool>,
+    prohibit_login: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -183,17 +165,39 @@ impl Gitea {
         let owner_id = OnceCell::new();
         let repository_owners = Mutex::default();
         let members = MemberCache::default();
-        Self { http, owner, owner_id, repository_owners, members, users: OnceCell::new() }
+        let is_administrator = OnceCell::new();
+        Self { http, owner, owner_id, repository_owners, members, is_administrator }
     }
 
-    async fn list_users(&self) -> Result<Option<Users>, ForgeError> {
-        let found = self.http.all::<User>(&["users", "search"], &[SIZE]).await;
-        Ok(unless_refused(found)?.map(Users::new))
+    /// Returns `None` if the credential may not see the user.
+    async fn user(&self, path: &[&str]) -> Result<Option<User>, ForgeError> {
+        match self.http.get(path, &[]).await {
+            Err(ForgeError::SignIn { status: 403, .. }) => Ok(None),
+            found => found,
+        }
     }
 
-    async fn users(&self) -> Result<Option<&Users>, ForgeError> {
-        let users = self.users.get_or_try_init(|| self.list_users()).await?;
-        Ok(users.as_ref())
+    async fn is_administrator(&self) -> Result<bool, ForgeError> {
+        if !self.http.has_login() {
+            return Ok(false);
+        }
+        let ask = || async move {
+            let viewer = self.user(&["user"]).await;
+            viewer.map(|viewer| viewer.is_some_and(|viewer| viewer.is_admin == Some(true)))
+        };
+        self.is_administrator.get_or_try_init(ask).await.copied()
+    }
+
+    /// Omits the users who are known to be disabled. Gitea keeps them in its lists, but lets them read nothing.
+    async fn enabled(&self, users: Vec<User>) -> Result<Members, ForgeError> {
+        let mut members = Members::new();
+        for user in users {
+            let is_inactive = user.active == Some(false) && self.is_administrator().await?;
+            if !is_inactive && user.prohibit_login != Some(true) {
+                members.insert(user.login.to_lowercase(), user.id);
+            }
+        }
+        Ok(members)
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
@@ -229,19 +233,37 @@ impl Gitea {
     }
 
     async fn members(&self, path: &[&str]) -> Result<Members, ForgeError> {
-        self.members.get(&self.http, path, SIZE).await
+        self.members.get(path, self.list_members(path)).await
+    }
+
+    async fn list_members(&self, path: &[&str]) -> Result<Members, ForgeError> {
+        let users = self.http.all(path, &[SIZE]).await?;
+        self.enabled(users.ok_or_else(|| self.http.no_list(path))?).await
+    }
+
+    /// A repository's description never has the state of its owner, not even for an administrator.
+    async fn is_enabled(&self, owner: &str) -> Result<bool, ForgeError> {
+        let path = ["users", owner];
+        let read = async {
+            match self.user(&path).await? {
+                Some(user) => self.enabled(vec![user]).await,
+                None => Ok(Members::from([(owner.to_lowercase(), None)])),
+            }
+        };
+        Ok(!self.members.get(&path, read).await?.is_empty())
     }
 
     async fn readers_of(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
-        let path = ["repos", owner, name, "collaborators"];
-        let collaborators = members::list(&self.http, &path, &[SIZE]).await?;
-        let mut readers = members::readers(collaborators.ok_or_else(|| self.http.no_list(&path))?);
+        let collaborators = self.list_members(&["repos", owner, name, "collaborators"]).await?;
+        let mut readers = members::readers(collaborators);
         let teams = self.http.get(&["repos", owner, name, "teams"], &[]).await?;
         let Some(teams): Option<Vec<Team>> = teams else {
             // The owner is a user, because only organisations have teams.
-            let id = self.repository_owners.lock().get(&repository.id).copied();
-            members::add(&mut readers, [(owner.to_lowercase(), id)].into(), true);
+            if self.is_enabled(owner).await? {
+                let id = self.repository_owners.lock().get(&repository.id).copied();
+                members::add(&mut readers, [(owner.to_lowercase(), id)].into(), true);
+            }
             return Ok(readers);
         };
         for team in teams.iter().filter(|team| team.reads(CODE)) {
@@ -294,26 +316,15 @@ impl Forge for Gitea {
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
-        let mut readers = self.readers_of(repository).await.map_err(ForgeError::of_repository)?;
-        // Users stay members when they are disabled.
-        if repository.shown_to == Visibility::Accounts
-            && let Some(users) = self.users().await?
-            && users.has_states
-        {
-            readers.code.retain(|login| users.enabled.contains_key(login));
-            readers.issues.retain(|login| users.enabled.contains_key(login));
-            if let Some(of_pulls) = &mut readers.pull_requests {
-                of_pulls.retain(|login| users.enabled.contains_key(login));
-            }
-        }
-        Ok(readers)
+        self.readers_of(repository).await.map_err(ForgeError::of_repository)
     }
 
     async fn internal_readers(&self) -> Result<Option<Set>, ForgeError> {
-        let Some(users) = self.users().await? else { return Ok(None) };
-        let readers = users.enabled.iter().filter(|(_, user)| !user.restricted);
-        let members = readers.map(|(login, user)| (login.clone(), Some(user.id))).collect();
-        let requests = if users.has_states { requests_for(users.enabled.len()) } else { 0 };
+        let found = self.http.all::<User>(&["users", "search"], &[SIZE]).await;
+        let Some(mut users) = unless_refused(found)? else { return Ok(None) };
+        let requests = if self.is_administrator().await? { requests_for(users.len()) } else { 0 };
+        users.retain(|user| user.restricted == Some(false));
+        let members = self.enabled(users).await?;
         Ok(Some(Set { members, requests, ..Set::default() }))
     }
 

@@ -267,7 +267,12 @@ impl Forge for Github {
         let mut readers = self.collaborators(repository, "all").await?;
         if repository.shown_to == Visibility::Organisation {
             let (owner, _) = repository.name.split_once('/').unwrap_or_default();
-            let members = self.members.get(&self.http, &["orgs", owner, "members"], SIZE).await;
+            let path = ["orgs", owner, "members"];
+            let read = async {
+                let found = members::list(&self.http, &path, &[SIZE]).await?;
+                found.ok_or_else(|| self.http.no_list(&path))
+            };
+            let members = self.members.get(&path, read).await;
             readers.extend(members.map_err(ForgeError::of_repository)?);
         }
         Ok(members::readers(readers))

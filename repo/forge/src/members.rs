@@ -18,7 +18,7 @@ struct Member {
     id: Option<u64>,
 }
 
-/// Returns the members in a list of GitHub or Gitea; `None` if the list does not exist.
+/// Returns the members in a list of GitHub; `None` if the list does not exist.
 pub(crate) async fn list(
     http: &Http,
     path: &[&str],
@@ -54,11 +54,11 @@ pub(crate) fn add(readers: &mut Readers, members: Members, reads_issues: bool) {
 pub(crate) struct MemberCache(Mutex<HashMap<String, Members>>);
 
 impl MemberCache {
+    /// Awaits `read` only if the list is not cached.
     pub(crate) async fn get(
         &self,
-        http: &Http,
         path: &[&str],
-        size: (&str, &str),
+        read: impl Future<Output = Result<Members, ForgeError>>,
     ) -> Result<Members, ForgeError> {
         let key = path.join("/");
         let known = || self.0.lock();
@@ -66,7 +66,7 @@ impl MemberCache {
         if let Some(found) = found {
             return Ok(found);
         }
-        let found = list(http, path, &[size]).await?.ok_or_else(|| http.no_list(path))?;
+        let found = read.await?;
         known().insert(key, found.clone());
         Ok(found)
     }
