@@ -322,10 +322,11 @@ impl Forge for Gitea {
     async fn internal_readers(&self) -> Result<Option<Set>, ForgeError> {
         let found = self.http.all::<User>(&["users", "search"], &[SIZE]).await;
         let Some(mut users) = unless_refused(found)? else { return Ok(None) };
-        let requests = if self.is_administrator().await? { requests_for(users.len()) } else { 0 };
+        let requests = requests_for(users.len());
+        let is_unconfirmed = !self.is_administrator().await?;
         users.retain(|user| user.restricted == Some(false));
         let members = self.enabled(users).await?;
-        Ok(Some(Set { members, requests, ..Set::default() }))
+        Ok(Some(Set { members, is_unconfirmed, requests, ..Set::default() }))
     }
 
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {

@@ -106,7 +106,7 @@ pub trait Forge: Send + Sync {
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError>;
 
     /// Returns the accounts that read every repository with [`Visibility::Accounts`]; `None` if the forge does not list
-    /// them. If it hides their states from the credential, the set has 0 requests.
+    /// them. If it hides their states from the credential, the set is unconfirmed.
     async fn internal_readers(&self) -> Result<Option<sets::Set>, ForgeError> {
         Ok(None)
     }

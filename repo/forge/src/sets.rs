@@ -32,6 +32,8 @@ pub fn requests_for(entries: usize) -> i64 {
 #[derive(Clone, Debug, Default)]
 pub struct Set {
     pub members: Members,
+    /// Whether the forge hides from the credential which of the members are disabled.
+    pub is_unconfirmed: bool,
     /// For a team, the ids of its repositories.
     pub repositories: Option<BTreeSet<String>>,
     /// Only [`INDEX`] has these.

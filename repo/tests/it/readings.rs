@@ -118,8 +118,9 @@ async fn an_internal_repository_is_for_its_members_and_for_confirmed_accounts() 
             catalog.link_account(&Actor::local(), &link.with_account_id(id)).await.unwrap();
         }
         let id = node.connection;
-        let accounts = async |at: i64, requests: i64| {
-            let set = SetReading { at, requests, members: people(0..2), repositories: None };
+        let accounts = async |at: i64, is_unconfirmed: bool| {
+            let members = people(0..2);
+            let set = SetReading { at, requests: 1, members, is_unconfirmed, repositories: None };
             catalog.record_set(id, ACCOUNTS, &set).await.unwrap();
         };
         let internal = |at: i64| Reading {
@@ -127,7 +128,7 @@ async fn an_internal_repository_is_for_its_members_and_for_confirmed_accounts() 
             ..reading(at, people(2..3))
         };
         node.end_poll(None).await;
-        accounts(node.time().await, 1).await;
+        accounts(node.time().await, false).await;
         node.store(internal(node.time().await)).await;
         assert!(node.finds("ann").await && node.finds("p2").await && !node.finds("eve").await);
         assert!(catalog.connected(id).await.unwrap()["7"].is_internal);
@@ -137,7 +138,7 @@ async fn an_internal_repository_is_for_its_members_and_for_confirmed_accounts() 
             assert_eq!(reader.reads("7", &[]), reads, "{name}");
         }
 
-        accounts(node.time().await, 0).await;
+        accounts(node.time().await, true).await;
         assert!(node.is_told("ann").await && !node.is_told("eve").await);
         assert!(node.finds("p2").await);
 
@@ -146,14 +147,14 @@ async fn an_internal_repository_is_for_its_members_and_for_confirmed_accounts() 
         catalog.add_doubt(id, &loss).await.unwrap();
         assert!(node.is_told("p2").await);
 
-        accounts(node.time().await, 1).await;
+        accounts(node.time().await, false).await;
         assert!(node.finds("ann").await);
         run(url, OVERDUE).await;
         assert!(node.is_told("ann").await && !node.is_told("eve").await);
         node.end_poll(None).await;
         node.store(internal(node.time().await)).await;
         assert!(node.is_told("ann").await);
-        accounts(node.time().await, 1).await;
+        accounts(node.time().await, false).await;
         assert!(node.finds("ann").await);
     }
 }
@@ -341,7 +342,8 @@ async fn a_team_reads_its_repositories_and_earlier_releases_see_no_more() {
         let id = node.connection;
         let team = async |at: i64, repository: &str| {
             let repositories = Some(BTreeSet::from([repository.to_owned()]));
-            let set = SetReading { at, requests: 2, members: people(0..2), repositories };
+            let members = people(0..2);
+            let set = SetReading { at, requests: 2, members, is_unconfirmed: false, repositories };
             catalog.record_set(id, "team/web/", &set).await.unwrap();
         };
         let first = node.time().await;

@@ -154,7 +154,7 @@ impl Forges {
         let polled = self.age(connection.listed_at.unwrap_or(connection.created_at), wait);
         budget.permissions_seconds = Some(polled);
         let accounts = self.manager.catalog().stored_set(connection.id, ACCOUNTS).await?;
-        if accounts.is_some_and(|accounts| accounts.requests == 0) {
+        if accounts.is_some_and(|accounts| accounts.is_unconfirmed) {
             budget.warnings.push(
                 "the forge does not say which accounts are active, so an internal repository is found only by its members; \
                  use a credential that may list its users, on Gitea an administrator's (`aeterna docs forges`)"

@@ -151,7 +151,7 @@ impl Readings<'_> {
         read_until: i64,
     ) -> Result<Vec<Due>, CatalogError> {
         let mut stored = self.catalog.stored_readings(self.connection.id).await?;
-        // Every departure concerns the set of all accounts. It waits for a poll if it is long, or grants nothing.
+        // Every departure concerns the set of all accounts. It waits for a poll if it is long, or was refused.
         stored
             .sets
             .retain(|name, set| name != ACCOUNTS || (1..=MAX_FOR_WEBHOOK).contains(&set.requests));

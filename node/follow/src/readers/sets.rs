@@ -70,9 +70,11 @@ impl Readings<'_> {
     /// After a refusal, the set keeps its former members, so that they are told what their answers lack.
     pub(super) async fn repeat_accounts(&self) -> Result<(), ScanError> {
         let id = self.connection.id;
-        let mut reading = SetReading { at: self.began, ..SetReading::default() };
+        let mut reading =
+            SetReading { at: self.began, is_unconfirmed: true, ..SetReading::default() };
         if let Some(found) = self.forge.internal_readers().await? {
             reading.members = found.members;
+            reading.is_unconfirmed = found.is_unconfirmed;
             reading.requests = found.requests;
         } else if let Some(former) = self.catalog.stored_set(id, ACCOUNTS).await? {
             reading.members = former.members;
@@ -99,8 +101,9 @@ impl Readings<'_> {
             let url = without_secrets(&self.connection.url);
             return Err(ForgeError::Unexpected { url, reason }.into());
         }
-        let Set { members, repositories, names, requests } = found.unwrap_or_default();
-        Ok((SetReading { at, requests, members, repositories }, names))
+        let Set { members, is_unconfirmed, repositories, names, requests } =
+            found.unwrap_or_default();
+        Ok((SetReading { at, requests, members, is_unconfirmed, repositories }, names))
     }
 
     async fn store_set(&self, name: &str, new: &SetReading) -> Result<(), ScanError> {

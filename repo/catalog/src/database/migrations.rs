@@ -114,6 +114,7 @@ migrations! {
     "20270117000071_wanted_since",
     "20270118000040_submissions",
     "20270118000073_redirects",
+    "20270118000090_unconfirmed_sets",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

@@ -71,9 +71,11 @@ pub(crate) struct FormerReaders {
 pub struct SetReading {
     /// Taken before the first request.
     pub at: i64,
-    /// 0 if the forge has refused. The members then get no access, and are told that their answers are incomplete.
+    /// 0 if the forge has refused.
     pub requests: i64,
     pub members: Members,
+    /// Whether the members get no access, and are only told that their answers are incomplete.
+    pub is_unconfirmed: bool,
     /// For a team, the forge's ids of its repositories.
     pub repositories: Option<BTreeSet<String>>,
 }

@@ -182,12 +182,12 @@ impl Transaction<'_> {
             rows.connected.iter().filter_map(|row| Some((row.connection_id, row.list_id?))),
         );
         for connection in connections {
-            let sql = "SELECT name, list_id, repositories, read_at, requests FROM codesearch_reader_sets \
+            let sql = "SELECT name, list_id, repositories, read_at, requests, is_unconfirmed FROM codesearch_reader_sets \
                  WHERE connection_id = $1 ORDER BY name";
             let sets: Vec<SetRow> = self.all(ACTION, sql, &[&connection]).await?;
             let sql = "SELECT at, doubt FROM codesearch_reader_doubts WHERE connection_id = $1 ORDER BY at";
             let doubts: Vec<(i64, String)> = self.all(ACTION, sql, &[&connection]).await?;
-            named.extend(sets.iter().map(|set| (connection, set.1)));
+            named.extend(sets.iter().map(|set| (connection, set.list_id)));
             found.push((connection, sets, doubts));
         }
         for (connection, id) in named {

@@ -7,10 +7,19 @@ use uuid::Uuid;
 
 use super::lists::{Grant, List, ListPool, Names, digest, find, sorted};
 use super::rows::ConnectedRow;
+use crate::database::sql::row;
 use crate::permissions::readings::{ACCOUNTS, Doubt, FormerReaders, Holder};
 
-/// Name, list, repositories, time and cost.
-pub(crate) type SetRow = (String, Uuid, Option<String>, i64, i64);
+row! {
+    pub(crate) struct SetRow {
+        name: String,
+        pub(super) list_id: Uuid,
+        repositories: Option<String>,
+        read_at: i64,
+        requests: i64,
+        is_unconfirmed: bool,
+    }
+}
 
 /// What the forge has listed for one repository.
 pub(crate) struct OwnLists {
@@ -76,6 +85,7 @@ pub(crate) struct Set {
     pub(crate) repositories: Option<BTreeSet<String>>,
     pub(crate) read_at: i64,
     pub(crate) requests: i64,
+    is_unconfirmed: bool,
 }
 
 /// The sets and doubts of a connection.
@@ -92,14 +102,14 @@ impl Sets {
     pub(super) fn new(rows: Vec<SetRow>, doubts: &[(i64, String)], pool: &ListPool) -> Self {
         let doubts = doubts.iter().map(|(at, text)| (*at, Doubt::parse(text))).collect();
         let mut all = Self { doubts, ..Self::default() };
-        for (name, list, repositories, read_at, requests) in rows {
+        for SetRow { name, list_id, repositories, read_at, requests, is_unconfirmed } in rows {
             let repositories: Option<BTreeSet<String>> =
                 repositories.map(|ids| serde_json::from_str(&ids).unwrap_or_default());
             for id in repositories.iter().flatten() {
                 all.teams.entry(id.clone()).or_default().push(name.clone());
             }
-            let list = pool.get(list).unwrap_or_default();
-            all.by_name.insert(name, Set { list, repositories, read_at, requests });
+            let list = pool.get(list_id).unwrap_or_default();
+            all.by_name.insert(name, Set { list, repositories, read_at, requests, is_unconfirmed });
         }
         all
     }
@@ -121,7 +131,7 @@ impl Sets {
                 let Some(set) = self.by_name.get(name) else { continue };
                 let holder = Holder::Set { name, repositories: set.repositories.as_ref() };
                 let Some(mut of_set) = grant(holder, &set.list, set.read_at) else { continue };
-                of_set.is_suspended |= set.requests == 0;
+                of_set.is_suspended |= set.is_unconfirmed;
                 of_set.is_for_all_accounts = name == ACCOUNTS;
                 common.push(of_set);
             }

@@ -121,15 +121,16 @@ impl Catalog {
         connection: Uuid,
         name: &str,
     ) -> Result<Option<SetReading>, CatalogError> {
-        type Row = (i64, i64, String, Option<String>);
-        let sql = "SELECT s.read_at, s.requests, l.members, s.repositories FROM codesearch_reader_sets s \
+        type Row = (i64, i64, String, bool, Option<String>);
+        let sql = "SELECT s.read_at, s.requests, l.members, s.is_unconfirmed, s.repositories FROM codesearch_reader_sets s \
              JOIN codesearch_reader_lists l ON l.id = s.list_id WHERE s.connection_id = $1 AND s.name = $2";
         let row: Option<Row> =
             self.optional("reading the members of a team", sql, &[&connection, &name]).await?;
-        Ok(row.map(|(at, requests, members, repositories)| SetReading {
+        Ok(row.map(|(at, requests, members, is_unconfirmed, repositories)| SetReading {
             at,
             requests,
             members: serde_json::from_str(&members).unwrap_or_default(),
+            is_unconfirmed,
             repositories: repositories.map(|ids| serde_json::from_str(&ids).unwrap_or_default()),
         }))
     }

@@ -351,16 +351,25 @@ impl Catalog {
         let mut tx = self.begin("recording the members of a team").await?;
         tx.tick(connection).await?;
         let sql = "SELECT COUNT(*) FROM codesearch_reader_sets s WHERE s.connection_id = $1 AND s.name = $2 \
-             AND s.list_id = $3 AND s.repositories IS NOT DISTINCT FROM $4 AND s.requests = $5 \
+             AND s.list_id = $3 AND s.repositories IS NOT DISTINCT FROM $4 AND s.is_unconfirmed = $5 \
              AND NOT EXISTS (SELECT 1 FROM codesearch_reader_doubts d WHERE d.connection_id = $1 AND d.at >= s.read_at)";
-        let values: Values = &[&connection, &name, &list_id, &repositories, &reading.requests];
-        let same: i64 = tx.one(ACTION, sql, values).await?;
-        let sql = "INSERT INTO codesearch_reader_sets (connection_id, name, list_id, repositories, read_at, requests) \
-             VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (connection_id, name) DO UPDATE SET \
-             list_id = excluded.list_id, repositories = excluded.repositories, read_at = excluded.read_at, \
-             requests = excluded.requests WHERE codesearch_reader_sets.read_at < excluded.read_at";
         let values: Values =
-            &[&connection, &name, &list_id, &repositories, &reading.at, &reading.requests];
+            &[&connection, &name, &list_id, &repositories, &reading.is_unconfirmed];
+        let same: i64 = tx.one(ACTION, sql, values).await?;
+        let sql = "INSERT INTO codesearch_reader_sets (connection_id, name, list_id, repositories, read_at, requests, \
+             is_unconfirmed) VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (connection_id, name) DO UPDATE SET \
+             list_id = excluded.list_id, repositories = excluded.repositories, read_at = excluded.read_at, \
+             requests = excluded.requests, is_unconfirmed = excluded.is_unconfirmed \
+             WHERE codesearch_reader_sets.read_at < excluded.read_at";
+        let values: Values = &[
+            &connection,
+            &name,
+            &list_id,
+            &repositories,
+            &reading.at,
+            &reading.requests,
+            &reading.is_unconfirmed,
+        ];
         tx.execute(ACTION, sql, values).await?;
         if same == 0 {
             tx.insert_list(connection, list_id, &members).await?;
