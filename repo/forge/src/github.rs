@@ -94,7 +94,8 @@ struct Repository {
 impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let shown_to = match repository.visibility.as_deref() {
-            // Members of the enterprise's other organisations read it too, but the list of accounts does not tell them apart.
+            // GitHub also shows it to the members of the enterprise's other organisations. They are left out, because a
+            // credential sees all members only of its own organisations.
             Some("internal") => Visibility::Organisation,
             Some("public") | None if !repository.private => Visibility::Everyone,
             _ => Visibility::Members,
@@ -279,7 +280,8 @@ impl Forge for Github {
     }
 
     async fn internal_readers(&self) -> Result<Option<Set>, ForgeError> {
-        // The list does not say who is suspended.
+        // Suspended users stay in the set. GitHub's lists show them like active ones, and only `users/LOGIN` has
+        // `suspended_at`, which would take a request for each user.
         let found = unless_refused(self.http.all::<ListedAccount>(&["users"], &[SIZE]).await)?;
         let Some(accounts) = found else { return Ok(None) };
         let users = accounts.iter().filter(|one| one.kind != "Organization");

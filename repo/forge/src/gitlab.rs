@@ -148,7 +148,8 @@ pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> Vi
         (None | Some("public"), None | Some("enabled" | "disabled")) => Visibility::Everyone,
         (Some("internal"), None | Some("enabled" | "disabled")) => Visibility::Accounts,
         (None | Some("public"), _) => Visibility::Organisation,
-        // External guests cannot read an internal project, and its list of members does not say who is external.
+        // This includes an internal project that shows its code only to members. GitLab lets its guests read the code
+        // unless they are external users. Lists of members do not say who is external, so all guests are left out.
         _ => Visibility::Members,
     }
 }
