@@ -1,4 +1,4 @@
-"""Measures what pushes and forks cost with some `aeterna` programs; see docs/benchmarks.md."""
+"""Measures what pushes and forks cost with some `aeterna` programs; see benches/README.md."""
 
 import argparse
 import os

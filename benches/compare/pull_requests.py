@@ -1,4 +1,4 @@
-"""Measures what open pull requests cost an `aeterna` program; see docs/benchmarks.md."""
+"""Measures what open pull requests cost an `aeterna` program; see benches/README.md."""
 
 import argparse
 import random
