@@ -34,7 +34,7 @@ pub(crate) struct Repositories {
 pub(crate) struct Found {
     /// The found files, each as its repository and path.
     pub(crate) files: BTreeSet<String>,
-    /// Whether the whole index was searched. Stale repositories do not count, as drills delete remotes.
+    /// Whether the whole index was searched. Stale and archived repositories do not count, as drills cause both.
     pub(crate) is_complete: bool,
     /// The answer's explanation of omitted results.
     pub(crate) skipped: Value,
@@ -47,10 +47,11 @@ impl Found {
             Some(format!("{} {}", result["repository"].as_str()?, result["path"].as_str()?))
         };
         let gaps = answer["skipped"].as_array().map_or(&[][..], Vec::as_slice);
-        let is_only_stale = !gaps.is_empty() && gaps.iter().all(|gap| gap["cause"] == "stale");
+        let is_expected = |gap: &Value| gap["cause"] == "stale" || gap["cause"] == "archived";
+        let has_only_expected_gaps = !gaps.is_empty() && gaps.iter().all(is_expected);
         Ok(Self {
             files: results.iter().filter_map(file).collect(),
-            is_complete: answer["complete"] == true || is_only_stale,
+            is_complete: answer["complete"] == true || has_only_expected_gaps,
             skipped: answer["skipped"].clone(),
         })
     }
@@ -197,8 +198,10 @@ impl Repositories {
 
 /// Waits until a node finds exactly these files. For a while, the answer may be marked as incomplete.
 fn finds(client: &Client, query: &str, wanted: &BTreeSet<String>) -> Result<()> {
+    let mut skipped = Value::Null;
     eventually(&format!("no complete answer for {query}"), || {
         let found = search(client, query)?;
+        skipped.clone_from(&found.skipped);
         if found.is_complete && found.files != *wanted {
             bail!("{query} finds {:?} and not {wanted:?}", found.files);
         }
@@ -207,6 +210,7 @@ fn finds(client: &Client, query: &str, wanted: &BTreeSet<String>) -> Result<()> 
         }
         Ok(found.is_complete)
     })
+    .with_context(|| format!("the last answer left out {skipped}"))
 }
 
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
