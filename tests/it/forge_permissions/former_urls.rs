@@ -1,5 +1,6 @@
 //! Tests of URLs that a forge serves without listing them, such as those with a former name.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use aeterna_testkit::server::{self, Response};
@@ -306,6 +307,8 @@ struct UrlList<'a> {
     fixture: &'a Fixture,
     url: String,
     lines: Arc<Mutex<Vec<String>>>,
+    /// Further requests for the list get status 404.
+    downloads_left: Arc<AtomicUsize>,
 }
 
 impl<'a> UrlList<'a> {
@@ -313,9 +316,17 @@ impl<'a> UrlList<'a> {
     fn connect(fixture: &'a Fixture, names: &[&str]) -> Self {
         let lines = Arc::new(Mutex::new(Vec::<String>::new()));
         let served = Arc::clone(&lines);
-        let address =
-            server::serve(move |_| Some(Response::new(200, served.lock().unwrap().join("\n"))));
-        let list = Self { fixture, url: format!("http://{}/list.txt", address.unwrap()), lines };
+        let downloads_left = Arc::new(AtomicUsize::new(usize::MAX));
+        let left = Arc::clone(&downloads_left);
+        let address = server::serve(move |_| {
+            if left.load(Ordering::SeqCst) == 0 {
+                return Some(Response::new(404, String::new()));
+            }
+            left.fetch_sub(1, Ordering::SeqCst);
+            Some(Response::new(200, served.lock().unwrap().join("\n")))
+        });
+        let url = format!("http://{}/list.txt", address.unwrap());
+        let list = Self { fixture, url, lines, downloads_left };
         list.write(names);
         let arguments = ["connect", list.url.as_str(), "--kind=list", "--permissions=policies"];
         fixture.guarded.output(ADMINISTRATOR, &arguments);
@@ -335,6 +346,14 @@ impl<'a> UrlList<'a> {
     fn change_to(&self, names: &[&str]) {
         self.write(names);
         self.fixture.guarded.output(ADMINISTRATOR, &["connect", "sync", &self.url]);
+    }
+
+    fn wait_for_first_job(&self, name: &str) {
+        soon("the new one has had a job", || {
+            let shown = self.fixture.guarded.cli(ADMINISTRATOR, &["repo", "show", name, "--json"]);
+            shown.stdout.contains("postponed")
+                || self.fixture.found(ADMINISTRATOR).contains(&name.to_owned())
+        });
     }
 }
 
@@ -363,16 +382,33 @@ fn a_new_url_in_a_list_waits_until_a_dropped_one_answers() {
     let all = ["acme/docs", "acme/fork", "acme/pay"];
     list.change_to(&all);
     soon("the check fails", || guarded.server.log().contains("has left its list was renamed"));
-    soon("the new one has had a job", || {
-        let shown = guarded.cli(ADMINISTRATOR, &["repo", "show", "acme/pay", "--json"]);
-        shown.stdout.contains("postponed")
-            || fixture.found(ADMINISTRATOR).contains(&"acme/pay".to_owned())
-    });
+    list.wait_for_first_job("acme/pay");
     assert!(!fixture.found(&fixture.bob).contains(&"acme/pay".to_owned()));
 
     fixture.forge.host.fail_below("/nothing");
     soon("the new ones are indexed", || fixture.found(ADMINISTRATOR) == all);
     assert_eq!(fixture.found(&fixture.bob), ["acme/docs", "acme/fork"]);
+}
+
+#[test]
+fn a_new_url_in_a_list_waits_after_a_scan_that_fails_before_its_removals() {
+    let fixture = Fixture::start(&[]);
+    fixture.forbid_hr();
+    let list = UrlList::connect(&fixture, &["acme/fork", "hr/pay"]);
+
+    // A scan downloads the list a second time to confirm that a URL was dropped.
+    list.downloads_left.store(1, Ordering::SeqCst);
+    fixture.redirect("hr/pay", "acme/pay");
+    let all = ["acme/fork", "acme/pay"];
+    list.change_to(&all);
+    list.wait_for_first_job("acme/pay");
+    assert_eq!(fixture.found(&fixture.bob), ["acme/fork"]);
+    soon("the scan fails", || fixture.guarded.server.log().contains("cannot scan a forge"));
+
+    list.downloads_left.store(usize::MAX, Ordering::SeqCst);
+    list.change_to(&all);
+    soon("the new one is indexed", || fixture.found(ADMINISTRATOR) == all);
+    assert_eq!(fixture.found(&fixture.bob), ["acme/fork"]);
 }
 
 #[test]

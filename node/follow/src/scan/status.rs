@@ -165,6 +165,8 @@ impl Scan<'_> {
                 listed.shown_to = self.forge.visibility(&listed).await;
                 self.of(listed, false).await?
             }
+            // The new URLs of a list wait for a successful scan, which must have stored the dropped ones.
+            (Err(error), _) if is_list(self.connection) => return Err(error.into()),
             (Err(error), Some(known)) if self.readings.affects_one_repository(&error) => {
                 let status = RepositoryStatus::unconfirmed(
                     self.connection,

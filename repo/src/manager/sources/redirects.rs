@@ -6,6 +6,7 @@
 //!
 //! A list may swap two URLs before a poll has seen the redirect. So the job that takes a dropped repository out of the
 //! index stays in the catalog until its URL has answered, and the list's new repositories on that host wait for it.
+//! Which URLs were dropped is known only after a successful scan of the list, so they first wait for that.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

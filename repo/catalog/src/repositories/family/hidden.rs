@@ -291,25 +291,27 @@ impl Catalog {
     /// Returns the URLs that the lists with a repository have dropped, and that are not checked for a redirect yet. It
     /// leaves out those that were hidden before `since`.
     ///
-    /// A scan stores additions before removals, so the repository's own URL stands for those of a scan that still runs.
+    /// A scan stores additions before removals, and may fail or be killed between them. So the repository's own URL stands
+    /// for the dropped ones until a scan has succeeded since it was listed; `readers_at` is the end of the last such scan.
+    ///
     /// A single statement reads all stages of a removal, so that none is missed between two of them.
     pub async fn unchecked_drops(
         &self,
         id: RepositoryId,
         since: i64,
     ) -> Result<Vec<String>, CatalogError> {
-        let sql = "WITH lists AS (SELECT o.id, o.tenant, o.listed_at, o.held_until, o.poll_began \
+        let sql = "WITH lists AS (SELECT o.id, o.tenant, o.readers_at, c.wanted_since \
                FROM codesearch_connected c JOIN codesearch_connections o ON o.id = c.connection_id \
                WHERE c.repository_id = $1 AND o.kind = 'list') \
              SELECT r.url FROM lists l CROSS JOIN codesearch_repositories r \
-               WHERE r.id = $1 AND l.listed_at IS NOT NULL AND l.held_until > $3 AND l.poll_began <= r.created_at \
+               WHERE r.id = $1 AND l.readers_at < l.wanted_since \
              UNION ALL SELECT d.url FROM lists l CROSS JOIN codesearch_connected d \
                WHERE d.connection_id = l.id AND d.pending AND d.is_added AND NOT d.wanted \
              UNION ALL SELECT r.url FROM lists l CROSS JOIN codesearch_hidden h \
                CROSS JOIN codesearch_jobs j CROSS JOIN codesearch_repositories r \
                WHERE h.tenant = l.tenant AND h.forge = '' AND h.connection_id = l.id AND h.hidden_at >= $2 \
                AND h.repository_id = h.head_id AND j.repository_id = h.repository_id AND r.id = h.repository_id";
-        self.all("listing the URLs that a list has dropped", sql, &[&id.0, &since, &now()]).await
+        self.all("listing the URLs that a list has dropped", sql, &[&id.0, &since]).await
     }
 
     /// Returns the repository that was last hidden for an entry, also by another connection to the same forge.
