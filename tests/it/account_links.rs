@@ -156,6 +156,12 @@ impl GitHub {
         self.api.set_answer("/api/v3/repos/acme/app/collaborators", 200, "", readers);
     }
 
+    fn set_suspended(&self, login: &str, id: u64, is_suspended: bool) {
+        let since = is_suspended.then_some("2026-01-01T00:00:00Z");
+        let profile = json!({"id": id, "login": login, "type": "User", "suspended_at": since});
+        self.api.set_answer(&format!("/api/v3/users/{login}"), 200, "", profile);
+    }
+
     fn connect(&self, guarded: &Guarded) {
         self.git.add_credential(&guarded.server, ADMINISTRATOR);
         let url = self.api.url("acme");
@@ -302,6 +308,27 @@ fn a_public_repository_is_for_the_listed_accounts_in_private_mode() {
     github.sync(&guarded);
     soon("only the collaborator finds it", || finds(&ann) && !finds(&bob));
     assert!(is_told_of_a_gap(&guarded, &bob));
+}
+
+#[test]
+fn a_member_who_is_suspended_on_github_loses_a_private_repository() {
+    let github = GitHub::start();
+    let readers = json!([{"id": 5, "login": "ann"}, {"id": 6, "login": "eve"}]);
+    github.api.set_answer("/api/v3/repos/acme/app/collaborators", 200, "", readers);
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE]);
+    github.connect(&guarded);
+    let tokens = ["ann", "eve"].map(|name| guarded.token("default", name, "developer"));
+    let finds = || tokens.each_ref().map(|token| guarded.found(token, "plan") == APP);
+    soon("both find it", || finds() == [true; 2]);
+
+    for is_suspended in [true, false] {
+        github.set_suspended("ann", 5, is_suspended);
+        // The state of an account counts as current for some seconds, so one sync may not be enough.
+        soon(&format!("Ann's suspension is {is_suspended}"), || {
+            github.sync(&guarded);
+            finds() == [!is_suspended, true]
+        });
+    }
 }
 
 /// Returns a token that a person has made for themselves.

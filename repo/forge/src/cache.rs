@@ -15,6 +15,7 @@ use url::Url;
 use super::budget::{Pending, Priority};
 use super::http::Login;
 use super::public::LastAnswer;
+use super::suspensions::Suspensions;
 
 /// Largest compressed size of all cached responses, in bytes. Those of [`Priority::Other`] are only added while half of
 /// it is free, so that issues and pull requests leave room for the lists of repositories and members.
@@ -23,7 +24,7 @@ const MAX_BYTES: usize = 48 << 20;
 const ENTRY_BYTES: usize = 512;
 /// Shortest time between two searches for unused responses.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
-/// Maximum number of servers whose [`LastAnswer`] is kept.
+/// Maximum number of servers whose [`LastAnswer`] and [`Suspensions`] are kept.
 const MAX_SERVERS: usize = 1_000;
 /// Time without use after which a response may be evicted.
 const UNUSED: Duration = Duration::from_secs(2 * 3600);
@@ -56,6 +57,7 @@ struct CacheEntries {
     bytes: usize,
     evicted_at: Option<Instant>,
     public: HashMap<Url, Arc<LastAnswer>>,
+    suspensions: HashMap<Url, Arc<Suspensions>>,
 }
 
 /// Digest of a URL and a credential, because the response can depend on the credential. So do entity tags: those of a
@@ -179,12 +181,19 @@ impl ResponseCache {
     }
 
     pub(crate) fn last_public(&self, server: &Url) -> Arc<LastAnswer> {
-        let public = &mut self.entries.lock().public;
-        if public.len() >= MAX_SERVERS && !public.contains_key(server) {
-            return Arc::default();
-        }
-        Arc::clone(public.entry(server.clone()).or_default())
+        server_entry(&mut self.entries.lock().public, server)
     }
+
+    pub(crate) fn suspensions(&self, server: &Url) -> Arc<Suspensions> {
+        server_entry(&mut self.entries.lock().suspensions, server)
+    }
+}
+
+fn server_entry<T: Default>(all: &mut HashMap<Url, Arc<T>>, server: &Url) -> Arc<T> {
+    if all.len() >= MAX_SERVERS && !all.contains_key(server) {
+        return Arc::default();
+    }
+    Arc::clone(all.entry(server.clone()).or_default())
 }
 
 /// Copies a header, which would otherwise keep its connection's whole read buffer in memory.

@@ -24,6 +24,7 @@ use super::public;
 use super::pull_requests::{self, PullRequest};
 use super::repository::{ListedRepository, Page, Readers, Visibility};
 use super::sets::{Set, Sets, requests_for, unless_refused};
+use super::suspensions;
 use super::tickets::{Issues, Tickets};
 
 /// Largest page size.
@@ -280,12 +281,12 @@ impl Forge for Github {
     }
 
     async fn internal_readers(&self) -> Result<Option<Set>, ForgeError> {
-        // Suspended users stay in the set. GitHub's lists show them like active ones, and only `users/LOGIN` has
-        // `suspended_at`, which would take a request for each user.
         let found = unless_refused(self.http.all::<ListedAccount>(&["users"], &[SIZE]).await)?;
         let Some(accounts) = found else { return Ok(None) };
         let users = accounts.iter().filter(|one| one.kind != "Organization");
-        let members = users.map(|user| (user.login.to_lowercase(), Some(user.id))).collect();
+        let all: Members = users.map(|user| (user.login.to_lowercase(), Some(user.id))).collect();
+        let active = suspensions::active(&self.http, all).await.map(Some);
+        let Some(members) = unless_refused(active)? else { return Ok(None) };
         Ok(Some(Set { members, requests: requests_for(accounts.len()), ..Set::default() }))
     }
 

@@ -26,6 +26,7 @@ use super::error::ForgeError;
 use super::pages::{self, Entries, ListPage};
 use super::pauses::{self, Pause};
 use super::public::LastAnswer;
+use super::suspensions::Suspensions;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 /// Deadline for a complete response. Large instances take long to produce a page.
@@ -82,8 +83,9 @@ pub(crate) struct Http {
     answers: Option<ResponseCache>,
     pauses: Option<mpsc::Sender<Pause>>,
     budget: Option<Arc<dyn Budget>>,
-    priority: Priority,
+    pub(crate) priority: Priority,
     pub(crate) last_public: Arc<LastAnswer>,
+    pub(crate) suspensions: Arc<Suspensions>,
     /// Whether the server answers without a credential; asked at first use.
     pub(crate) is_open: OnceCell<bool>,
     /// For [`Self::get_again`].
@@ -121,6 +123,7 @@ impl Http {
         let server = address.server.clone();
         let login = Mutex::new(login);
         let last_public = answers.as_ref().map(|all| all.last_public(&server)).unwrap_or_default();
+        let suspensions = answers.as_ref().map(|all| all.suspensions(&server)).unwrap_or_default();
         Ok(Self {
             client,
             kind,
@@ -133,6 +136,7 @@ impl Http {
             budget: None,
             priority: Priority::Pushes,
             last_public,
+            suspensions,
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),
@@ -161,6 +165,7 @@ impl Http {
             budget: self.budget.clone(),
             priority: self.priority,
             last_public: Arc::clone(&self.last_public),
+            suspensions: Arc::clone(&self.suspensions),
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),
@@ -169,6 +174,11 @@ impl Http {
 
     pub(crate) fn host(&self) -> &str {
         self.server.host_str().unwrap_or_default()
+    }
+
+    /// GitHub's own services have their API on another host.
+    pub(crate) fn is_enterprise_server(&self) -> bool {
+        self.kind == Kind::Github && self.base.host_str() == self.server.host_str()
     }
 
     pub(crate) fn has_login(&self) -> bool {
@@ -400,6 +410,17 @@ mod tests {
         let below = Address::below("/code/", Kind::Gitlab, "git.example/code/acme", false).unwrap();
         assert_eq!(base_of(&below).to_string(), "https://git.example/code/api/v4/");
         assert_eq!(base(Kind::Bitbucket, "bitbucket.org/acme"), "https://api.bitbucket.org/2.0/");
+    }
+
+    #[test]
+    fn the_services_of_github_are_not_enterprise_servers() {
+        for (text, expected) in
+            [("github.com/acme", false), ("acme.ghe.com/web", false), ("git.example/acme", true)]
+        {
+            let address = Address::new(Kind::Github, text, false).unwrap();
+            let http = Http::new(&address, ClientOptions::default()).unwrap();
+            assert_eq!(http.is_enterprise_server(), expected, "{text}");
+        }
     }
 
     #[tokio::test]

@@ -54,6 +54,7 @@ mod public;
 mod pull_requests;
 mod repository;
 pub mod sets;
+mod suspensions;
 #[cfg(test)]
 mod testing;
 mod tickets;

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::error::ForgeError;
 use super::http::Http;
 use super::repository::Readers;
+use super::suspensions;
 
 /// Login names in lower case, each with the id of its account if the forge tells it.
 pub(crate) type Members = BTreeMap<String, Option<u64>>;
@@ -18,14 +19,17 @@ struct Member {
     id: Option<u64>,
 }
 
-/// Returns the members in a list of GitHub; `None` if the list does not exist.
+/// Returns the active members in a list of GitHub; `None` if the list does not exist.
 pub(crate) async fn list(
     http: &Http,
     path: &[&str],
     query: &[(&str, &str)],
 ) -> Result<Option<Members>, ForgeError> {
     let found: Option<Vec<Member>> = http.all(path, query).await?;
-    Ok(found.map(|found| found.into_iter().map(|one| (one.login.to_lowercase(), one.id)).collect()))
+    let Some(found) = found else { return Ok(None) };
+    let members: Members =
+        found.into_iter().map(|one| (one.login.to_lowercase(), one.id)).collect();
+    suspensions::active(http, members).await.map(Some)
 }
 
 /// Returns the id of a user or organisation of GitHub or Gitea.

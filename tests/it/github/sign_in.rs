@@ -366,6 +366,7 @@ fn the_next_holder_of_a_name_is_another_person() {
         ("orgs/acme/repos", json!([repository])),
         ("repositories/1", repository),
         ("repos/acme/app/collaborators", json!([{"id": 7, "login": "ann"}])),
+        ("users/ann", json!({"id": 7, "login": "ann", "type": "User"})),
     ] {
         github.set_answer(&format!("/api/v3/{path}"), 200, "", &body);
     }
