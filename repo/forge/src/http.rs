@@ -4,6 +4,7 @@
 mod exchange;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aeterna_access::http_client::{self, Guard, Route, Trust};
@@ -86,6 +87,8 @@ pub(crate) struct Http {
     pub(crate) priority: Priority,
     pub(crate) last_public: Arc<LastAnswer>,
     pub(crate) suspensions: Arc<Suspensions>,
+    /// Whether the last response left less than a third of the rate limit. Polls have to wait at about a quarter.
+    pub(crate) is_limit_low: AtomicBool,
     /// Whether the server answers without a credential; asked at first use.
     pub(crate) is_open: OnceCell<bool>,
     /// For [`Self::get_again`].
@@ -137,6 +140,7 @@ impl Http {
             priority: Priority::Pushes,
             last_public,
             suspensions,
+            is_limit_low: AtomicBool::new(false),
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),
@@ -166,6 +170,7 @@ impl Http {
             priority: self.priority,
             last_public: Arc::clone(&self.last_public),
             suspensions: Arc::clone(&self.suspensions),
+            is_limit_low: AtomicBool::new(false),
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),

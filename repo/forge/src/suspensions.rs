@@ -4,6 +4,7 @@
 //! takes a request for its profile. All clients of a server share the answers in memory, and an hourly limit.
 
 use std::collections::HashMap;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -94,6 +95,11 @@ pub(crate) async fn active(http: &Http, mut members: Members) -> Result<Members,
     let states = &http.suspensions.0;
     let due = states.lock().due(&members, may_repeat, Instant::now());
     for login in due {
+        // Repeats come last. They must not make the poll wait for the rate limit, or the permissions would expire.
+        let is_repeat = states.lock().by_login.contains_key(&login);
+        if is_repeat && http.is_limit_low.load(Ordering::Relaxed) {
+            break;
+        }
         let profile: Option<Profile> = http.get(&["users", login.as_str()], &[]).await?;
         states.lock().record(login, profile, Instant::now());
     }
@@ -106,7 +112,7 @@ mod tests {
     use super::*;
     use crate::sets::ORGANISATION;
     use crate::testing::FakeForge;
-    use crate::{Kind, ListedRepository};
+    use crate::{Address, ClientOptions, Kind, ListedRepository};
 
     const LIST: &str =
         r#"[{"id":1,"login":"ann","type":"User"},{"id":2,"login":"bob","type":"User"}]"#;
@@ -139,6 +145,30 @@ mod tests {
             FakeForge::start(&[(COLLABORATORS, 200, LIST), ("/api/v3/users/ann", 502, "")]).await;
         let error = server.client(Kind::Github, "acme").readers(&app()).await.unwrap_err();
         assert!(matches!(error, ForgeError::Repository { .. }), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_low_rate_limit_postpones_only_the_repeats() {
+        const BOB: &str = "/api/v3/users/bob";
+        const SUSPENDED: &str = r#"{"suspended_at":"2026-01-01T00:00:00Z"}"#;
+        let server = FakeForge::start_with(
+            &[("/api/v3/users/ann", 200, SUSPENDED), (BOB, 200, SUSPENDED)],
+            &[
+                (BOB, "x-ratelimit-limit: 1000"),
+                (BOB, "x-ratelimit-remaining: 300"),
+                (BOB, "x-ratelimit-reset: 1"),
+            ],
+        )
+        .await;
+        let address = Address::new(Kind::Github, &server.url, true).unwrap();
+        let http = Http::new(&address, ClientOptions::default()).unwrap();
+        let earlier = Instant::now().checked_sub(Duration::from_secs(10)).unwrap();
+        http.suspensions.0.lock().record("ann".to_owned(), None, earlier);
+        let members: Members =
+            ["ann", "bob", "eve"].into_iter().map(|login| (login.to_owned(), None)).collect();
+        let found = active(&http, members).await.unwrap();
+        assert!(found.keys().eq(["ann", "eve"]));
+        assert_eq!(server.asked.lock().unwrap().len(), 2);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Sends one request within the budget, and turns the response into a body or an error.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aeterna_access::http_client;
@@ -142,6 +143,11 @@ impl Http {
         let url = self.shown(url);
         let failed = |error: reqwest::Error| failure(&url, &error.without_url());
         let status = response.status();
+        if let Some(RateLimit { limit, remaining, .. }) =
+            RateLimit::of(self.kind, response.headers())
+        {
+            self.is_limit_low.store(remaining < limit / 3, Ordering::Relaxed);
+        }
         let is_unchanged = is_conditional && status == StatusCode::NOT_MODIFIED;
         if self.kind == Kind::Azure && status == StatusCode::NON_AUTHORITATIVE_INFORMATION {
             let has_login = self.has_login();
