@@ -12,6 +12,7 @@ use crate::{build, children};
 pub(crate) const LAST: &str = "60dd2b1d";
 /// Marks the start of the `[profile.*]` tables, which must come last in a `Cargo.toml`.
 const PROFILES: &str = "\n[profile.";
+const CARGO_SETTINGS: &str = ".cargo/config.toml";
 
 pub(crate) struct Release {
     root: PathBuf,
@@ -70,6 +71,8 @@ impl Release {
         let manifest = source.join("Cargo.toml");
         let ours = fs::read_to_string(self.root.join("Cargo.toml"))?;
         fs::write(&manifest, with_profiles_of(&fs::read_to_string(&manifest)?, &ours))?;
+        // With other flags or variables, cargo would compile shared dependencies again, and then most of our crates.
+        fs::copy(self.root.join(CARGO_SETTINGS), source.join(CARGO_SETTINGS))?;
         let outcome = work(&source)?;
         fs::remove_dir_all(&source)?;
         Ok(outcome)
