@@ -146,14 +146,17 @@ impl Cluster {
         let is_alone = status.is_leader() && !leads(&status) || self.lacks_majority();
         let lost_voters = self.lost_voters(&status);
         // The leader's calls may not arrive at an impaired node. A learner holds no elections, so it never forgets a leader.
-        let leader = if self.impairment().is_some() || status.role == Role::Learner {
-            raft_from_gossip("", &self.peers()).leader
+        // The term of such a node may be out of date too, so both come from gossip.
+        let (term, leader) = if self.impairment().is_some() || status.role == Role::Learner {
+            let gossiped = raft_from_gossip("", &self.peers());
+            (gossiped.term, gossiped.leader)
         } else {
-            status.leader_node.filter(|_| !is_alone).map(|node| node.name.to_string())
+            let leader = status.leader_node.filter(|_| !is_alone);
+            (status.term, leader.map(|node| node.name.to_string()))
         };
         Raft {
             role: format!("{:?}", status.role).to_ascii_lowercase(),
-            term: status.term,
+            term,
             leader,
             voters: status.voters.values().map(|node| node.name.to_string()).collect(),
             lost_voters,
