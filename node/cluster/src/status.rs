@@ -150,9 +150,10 @@ impl Cluster {
         let (term, leader) = if self.impairment().is_some() || status.role == Role::Learner {
             let gossiped = raft_from_gossip("", &self.peers());
             (gossiped.term, gossiped.leader)
+        } else if is_alone {
+            (status.term, None)
         } else {
-            let leader = status.leader_node.filter(|_| !is_alone);
-            (status.term, leader.map(|node| node.name.to_string()))
+            (status.term, status.leader_node.map(|node| node.name.to_string()))
         };
         Raft {
             role: format!("{:?}", status.role).to_ascii_lowercase(),
