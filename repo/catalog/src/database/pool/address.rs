@@ -87,6 +87,7 @@ struct Parameters<'a> {
 impl<'a> Parameters<'a> {
     fn read(query: &'a str) -> Result<Self, Error> {
         let mut trusts_system = std::env::var("PGSSLROOTCERT").is_ok_and(|file| file == "system");
+        let mut names_authority = false;
         let mut kept = Vec::new();
         let mut mode = None;
         for pair in query.split('&') {
@@ -97,7 +98,10 @@ impl<'a> Parameters<'a> {
                 {
                     return Err(invalid(&format!("`{name}` has several values; {FORM}")));
                 }
-                "sslrootcert" | "ssl-root-cert" | "ssl-ca" => trusts_system = value == "system",
+                "sslrootcert" | "ssl-root-cert" | "ssl-ca" => {
+                    trusts_system = value == "system";
+                    names_authority = !value.is_empty();
+                }
                 "sslmode" | "ssl-mode" => mode = Some(value.to_ascii_lowercase()),
                 // Of several hosts, only the one that accepts writes is used.
                 "target_session_attrs" if matches!(value, "any" | "read-write" | "primary") => {
@@ -117,10 +121,14 @@ impl<'a> Parameters<'a> {
             Some("verify-ca") if trusts_system => {
                 return Err(invalid("`sslrootcert=system` needs `sslmode=verify-full`"));
             }
-            None | Some("verify-full") => {}
-            Some(_) if trusts_system => {
+            // In its default mode, sqlx would ignore the authority.
+            None if names_authority && std::env::var_os("PGSSLMODE").is_none() => {
+                kept.push("sslmode=verify-full");
+            }
+            None | Some("verify-full" | "verify-ca") => {}
+            Some(_) if trusts_system || names_authority => {
                 tracing::warn!(
-                    "`sslrootcert=system` verifies the database only with `sslmode=verify-full`"
+                    "`sslrootcert` verifies the database only with `sslmode=verify-full`"
                 );
                 trusts_system = false;
             }
@@ -175,6 +183,16 @@ mod tests {
             assert!(matches!(options.get_ssl_mode(), PgSslMode::VerifyFull));
         }
         assert!(read("me@one/code?host=::1&sslmode=verify-full").is_ok());
+    }
+
+    #[test]
+    fn a_named_authority_is_verified_unless_the_url_chooses_a_mode() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let url = format!("me@one/code?sslrootcert={}", file.path().display());
+        let mode = |url: &str| read(url).unwrap()[0].get_ssl_mode();
+        assert!(matches!(mode(&url), PgSslMode::VerifyFull));
+        assert!(matches!(mode(&format!("{url}&sslmode=require")), PgSslMode::Require));
+        assert!(matches!(mode("me@one/code?sslrootcert="), PgSslMode::Prefer));
     }
 
     #[test]
