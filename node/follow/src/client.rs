@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_access::credential::{ForgeLayout, LoginSecret, Protocol, Remote};
+use aeterna_access::without_secrets;
 use aeterna_forge::{
     Address, AddressError, ClientOptions, Forge, ForgeError, Kind, Login, Pause, Priority,
     ResponseStore,
@@ -14,6 +15,7 @@ use tokio::sync::mpsc::Sender;
 use uuid::Uuid;
 
 use super::Forges;
+use super::account_states::CatalogAccountStates;
 use super::budget::{Accounts, SharedBudget};
 use super::responses::CatalogResponses;
 use super::scan::ScanError;
@@ -23,6 +25,7 @@ use super::scan::ScanError;
 pub(super) struct ForgeAccess {
     pub(super) login: Option<Login>,
     pub(super) accounts: Accounts,
+    tenant: String,
     connection: Option<Uuid>,
 }
 
@@ -91,7 +94,7 @@ impl Forges {
             Some(LoginSecret::SshKey { .. }) | None => None,
         };
         let accounts = self.accounts(tenant, address, login.is_some()).await?;
-        Ok(ForgeAccess { login, accounts, connection: None })
+        Ok(ForgeAccess { login, accounts, tenant: tenant.to_owned(), connection: None })
     }
 
     pub(super) async fn access_of(
@@ -118,7 +121,12 @@ impl Forges {
             let manager = Arc::clone(&self.manager);
             Arc::new(CatalogResponses { manager, connection }) as Arc<dyn ResponseStore>
         });
-        let answers = Some(self.answers.with_store(store));
+        let states = Arc::new(CatalogAccountStates {
+            manager: Arc::clone(&self.manager),
+            tenant: access.tenant,
+            server: without_secrets(address.server.as_str()),
+        });
+        let answers = Some(self.answers.with_store(store).with_account_states(states));
         let options = ClientOptions { login: access.login, public_only: self.public_only, answers };
         let forge = aeterna_forge::open(address, options, budget.clone(), priority, pauses)?;
         Ok((forge, budget))

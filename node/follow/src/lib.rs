@@ -51,6 +51,7 @@
     reason = "`rights` checks the permissions of a connection's owner"
 )]
 
+mod account_states;
 mod accounts;
 mod budget;
 mod client;

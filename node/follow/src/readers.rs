@@ -117,6 +117,7 @@ impl<'a> Readings<'a> {
             ForgeError::Unreachable { .. } => !self.is_silent.swap(true, Ordering::Relaxed),
             ForgeError::Limited { .. }
             | ForgeError::Refused(_)
+            | ForgeError::Store { .. }
             | ForgeError::SignIn { status: 401, .. } => false,
             _ => true,
         }

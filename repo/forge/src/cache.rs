@@ -15,7 +15,7 @@ use url::Url;
 use super::budget::{Pending, Priority};
 use super::http::Login;
 use super::public::LastAnswer;
-use super::suspensions::Suspensions;
+use super::suspensions::AccountStateStore;
 
 /// Largest compressed size of all cached responses, in bytes. Those of [`Priority::Other`] are only added while half of
 /// it is free, so that issues and pull requests leave room for the lists of repositories and members.
@@ -24,7 +24,7 @@ const MAX_BYTES: usize = 48 << 20;
 const ENTRY_BYTES: usize = 512;
 /// Shortest time between two searches for unused responses.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
-/// Maximum number of servers whose [`LastAnswer`] and [`Suspensions`] are kept.
+/// Maximum number of servers whose [`LastAnswer`] is kept.
 const MAX_SERVERS: usize = 1_000;
 /// Time without use after which a response may be evicted.
 const UNUSED: Duration = Duration::from_secs(2 * 3600);
@@ -49,6 +49,7 @@ pub trait ResponseStore: Send + Sync {
 pub struct ResponseCache {
     entries: Arc<Mutex<CacheEntries>>,
     store: Option<Arc<dyn ResponseStore>>,
+    pub(crate) account_states: Option<Arc<dyn AccountStateStore>>,
 }
 
 #[derive(Default)]
@@ -57,7 +58,6 @@ struct CacheEntries {
     bytes: usize,
     evicted_at: Option<Instant>,
     public: HashMap<Url, Arc<LastAnswer>>,
-    suspensions: HashMap<Url, Arc<Suspensions>>,
 }
 
 /// Digest of a URL and a credential, because the response can depend on the credential. So do entity tags: those of a
@@ -120,7 +120,12 @@ impl ResponseCache {
     /// Returns a cache that shares this one's memory.
     #[must_use]
     pub fn with_store(&self, store: Option<Arc<dyn ResponseStore>>) -> Self {
-        Self { entries: Arc::clone(&self.entries), store }
+        Self { store, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn with_account_states(self, store: Arc<dyn AccountStateStore>) -> Self {
+        Self { account_states: Some(store), ..self }
     }
 
     fn store_for(&self, url: &Url) -> Option<&dyn ResponseStore> {
@@ -181,19 +186,12 @@ impl ResponseCache {
     }
 
     pub(crate) fn last_public(&self, server: &Url) -> Arc<LastAnswer> {
-        server_entry(&mut self.entries.lock().public, server)
+        let mut kept = self.entries.lock();
+        if kept.public.len() >= MAX_SERVERS && !kept.public.contains_key(server) {
+            return Arc::default();
+        }
+        Arc::clone(kept.public.entry(server.clone()).or_default())
     }
-
-    pub(crate) fn suspensions(&self, server: &Url) -> Arc<Suspensions> {
-        server_entry(&mut self.entries.lock().suspensions, server)
-    }
-}
-
-fn server_entry<T: Default>(all: &mut HashMap<Url, Arc<T>>, server: &Url) -> Arc<T> {
-    if all.len() >= MAX_SERVERS && !all.contains_key(server) {
-        return Arc::default();
-    }
-    Arc::clone(all.entry(server.clone()).or_default())
 }
 
 /// Copies a header, which would otherwise keep its connection's whole read buffer in memory.

@@ -36,6 +36,9 @@ pub enum ForgeError {
     /// The address policy forbids a connection.
     #[error(transparent)]
     Refused(#[from] RefusedUrl),
+    /// The [`AccountStateStore`](crate::AccountStateStore) has failed.
+    #[error("{reason}")]
+    Store { code: &'static str, reason: String },
 }
 
 impl ForgeError {
@@ -48,6 +51,7 @@ impl ForgeError {
             Self::Limited { .. } => "forge-limited",
             Self::Moved { .. } | Self::Unexpected { .. } => "forge-answer",
             Self::Refused(_) => "address-not-allowed",
+            Self::Store { code, .. } => code,
         }
     }
 
@@ -62,7 +66,7 @@ impl ForgeError {
             | Self::Moved { url }
             | Self::Limited { url, .. }
             | Self::Unexpected { url, .. } => forge.clone_into(url),
-            Self::Refused(_) => {}
+            Self::Refused(_) | Self::Store { .. } => {}
         }
         self
     }

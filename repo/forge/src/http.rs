@@ -27,7 +27,7 @@ use super::error::ForgeError;
 use super::pages::{self, Entries, ListPage};
 use super::pauses::{self, Pause};
 use super::public::LastAnswer;
-use super::suspensions::Suspensions;
+use super::suspensions::{AccountStateStore, MemoryStates};
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 /// Deadline for a complete response. Large instances take long to produce a page.
@@ -86,7 +86,7 @@ pub(crate) struct Http {
     budget: Option<Arc<dyn Budget>>,
     pub(crate) priority: Priority,
     pub(crate) last_public: Arc<LastAnswer>,
-    pub(crate) suspensions: Arc<Suspensions>,
+    pub(crate) account_states: Arc<dyn AccountStateStore>,
     /// Whether the last response left less than a third of the rate limit. Polls have to wait at about a quarter.
     pub(crate) is_limit_low: AtomicBool,
     /// Whether the server answers without a credential; asked at first use.
@@ -126,7 +126,11 @@ impl Http {
         let server = address.server.clone();
         let login = Mutex::new(login);
         let last_public = answers.as_ref().map(|all| all.last_public(&server)).unwrap_or_default();
-        let suspensions = answers.as_ref().map(|all| all.suspensions(&server)).unwrap_or_default();
+        let shared_states = answers.as_ref().and_then(|all| all.account_states.clone());
+        let account_states: Arc<dyn AccountStateStore> = match shared_states {
+            Some(store) => store,
+            None => Arc::new(MemoryStates::default()),
+        };
         Ok(Self {
             client,
             kind,
@@ -139,7 +143,7 @@ impl Http {
             budget: None,
             priority: Priority::Pushes,
             last_public,
-            suspensions,
+            account_states,
             is_limit_low: AtomicBool::new(false),
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),
@@ -169,7 +173,7 @@ impl Http {
             budget: self.budget.clone(),
             priority: self.priority,
             last_public: Arc::clone(&self.last_public),
-            suspensions: Arc::clone(&self.suspensions),
+            account_states: Arc::clone(&self.account_states),
             is_limit_low: AtomicBool::new(false),
             is_open: OnceCell::new(),
             last_resource: Mutex::default(),

@@ -79,6 +79,7 @@ pub use http::{ClientOptions, Login};
 pub use pauses::Pause;
 pub use pull_requests::PullRequest;
 pub use repository::{ListedRepository, Page, Readers, Visibility};
+pub use suspensions::{AccountCounts, AccountState, AccountStateStore};
 pub use tickets::{Comment, CommentCounts, EditedComment, Names, Ticket, TicketPage, Tickets};
 
 #[async_trait]

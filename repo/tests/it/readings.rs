@@ -300,6 +300,51 @@ async fn a_response_is_kept_until_it_is_unused_for_long() {
 }
 
 #[tokio::test]
+async fn only_a_later_reading_ends_a_suspension() {
+    let databases = Databases::new().await;
+    let start = OffsetDateTime::now_utc();
+    let logins = ["ann".to_owned()];
+    for catalog in databases.open().await {
+        for (second, answer, expected) in [
+            (0, None, false),
+            (2, Some(true), true),
+            (1, Some(false), true),
+            (3, None, true),
+            (5, Some(false), false),
+            (4, Some(true), true),
+        ] {
+            let at = start + Duration::seconds(second);
+            catalog.store_account_state("default", "ghe", "ann", answer, at).await.unwrap();
+            let states = catalog.account_states("default", "ghe", &logins).await.unwrap();
+            assert_eq!(states[0].1, expected, "second {second}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn states_of_accounts_are_kept_by_tenant_and_server_until_they_are_old() {
+    let databases = Databases::new().await;
+    let now = OffsetDateTime::now_utc();
+    let logins: Vec<String> = people(0..1_500).into_keys().collect();
+    for catalog in databases.open().await {
+        for (tenant, server, login, days) in [
+            ("default", "ghe", "p0", 8),
+            ("default", "ghe", "p999", 0),
+            ("default", "other", "p1", 0),
+            ("other", "ghe", "p2", 0),
+        ] {
+            let at = now - Duration::days(days);
+            catalog.store_account_state(tenant, server, login, Some(true), at).await.unwrap();
+        }
+        let counts = catalog.count_account_states("default", "ghe", now - Duration::HOUR).await;
+        assert_eq!(counts.unwrap(), (2, 1));
+        catalog.expire_account_states().await.unwrap();
+        let states = catalog.account_states("default", "ghe", &logins).await.unwrap();
+        assert!(states.iter().map(|state| state.0.as_str()).eq(["p999"]));
+    }
+}
+
+#[tokio::test]
 async fn neither_an_older_reading_nor_one_under_way_brings_a_person_back() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {

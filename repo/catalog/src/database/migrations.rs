@@ -115,6 +115,7 @@ migrations! {
     "20270118000040_submissions",
     "20270118000073_redirects",
     "20270118000090_unconfirmed_sets",
+    "20270118000095_account_states",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

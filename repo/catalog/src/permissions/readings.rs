@@ -10,6 +10,7 @@
 //! no request to the forge and no reading under way can undo it. An expiry is a doubt too. All times come from
 //! [`Catalog::reading_time`].
 
+mod account_states;
 mod doubts;
 pub(crate) mod expiry;
 mod responses;

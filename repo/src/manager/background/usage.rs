@@ -38,6 +38,9 @@ pub(crate) async fn run(inner: Arc<Inner>) {
                 if let Err(error) = inner.catalog.maintain_partitions(first).await {
                     tracing::warn!(%error, "cannot create or drop partitions");
                 }
+                if let Err(error) = inner.catalog.expire_account_states().await {
+                    tracing::warn!(%error, "cannot delete old states of forges' accounts");
+                }
                 inner.catalog.expire_usage(first).await?;
                 archive_idle(&inner).await
             };

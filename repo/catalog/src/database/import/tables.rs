@@ -50,6 +50,7 @@ pub(super) const COPIED: &[&str] = &[
     "codesearch_reader_lists",
     "codesearch_reader_sets",
     "codesearch_reader_doubts",
+    "codesearch_account_states",
     "codesearch_told_issues",
     "codesearch_forge_feeds",
     "codesearch_accounts",
