@@ -97,7 +97,7 @@ impl CodeOwners {
         let mut room = MAX_COMPILED_BYTES;
         for line in lines {
             room = room.checked_sub(OWNER_BYTES * (1 + line.matches('@').count()))?;
-            if let Some((name, rest)) = heading(line).filter(|_| is_gitlab) {
+            if is_gitlab && let Some((name, rest)) = heading(line) {
                 let next = sections.len() + 1;
                 section = *sections.entry(name.to_lowercase()).or_insert(next);
                 defaults = lists.len();

@@ -66,7 +66,9 @@ fn concat(parts: &[Hir], write_out: u32) -> Info {
         }
         let end = word.last_chunk::<BORDER>().copied();
         info = info.then_text(std::mem::take(&mut word));
-        if let Some(end) = end.filter(|_| info.exact.as_ref().is_some_and(|all| all.len() > 1)) {
+        if let Some(end) = end
+            && info.exact.as_ref().is_some_and(|all| all.len() > 1)
+        {
             head = Some(info.continuing(head));
             info = Info::exact(StringSet::one(end.to_vec()));
         }

@@ -484,7 +484,10 @@ proptest! {
         let part: String = whole.chars().skip(from).take(length).collect();
         let other: String = part.chars().map(|c| {
             let mut upper = c.to_uppercase();
-            upper.next().filter(|_| upper.next().is_none()).unwrap_or(c)
+            match (upper.next(), upper.next()) {
+                (Some(single), None) => single,
+                _ => c,
+            }
         }).collect();
         let case = if sensitive { Case::Sensitive } else { Case::Insensitive };
         assert_sound(&pattern(Matcher::Literal(part), case), whole.as_bytes());

@@ -385,7 +385,7 @@ fn group<'a>(documents: &'a [NewDocument], source: Source) -> (Vec<Content<'a>>,
     for (number, document) in documents.iter().enumerate() {
         let entry = &document.entry;
         let known = document.known.map(|known| (known.omitted, known.encoded));
-        let named = named_encoding(entry).filter(|_| known.is_none());
+        let named = if known.is_none() { named_encoding(entry) } else { None };
         let key = (entry.content, entry.kind, named, known, source.group_of(document.repository));
         of.entry(key).or_default().push(number as u32);
     }

@@ -32,7 +32,8 @@ pub(super) fn encode(tables: &Tables) -> Vec<u8> {
         let path = if is_history { file_path(stored) } else { Some(stored) };
         tests.extend(path.is_some_and(is_test).then_some(number));
         let language = detected.get(usize::from(document.language)).copied().flatten();
-        let path = path.filter(|_| is_history || !states_language(document.attributes));
+        let has_stated_language = !is_history && states_language(document.attributes);
+        let path = if has_stated_language { None } else { path };
         for other in further_languages(language, path) {
             further.entry(other).or_default().push(number);
         }

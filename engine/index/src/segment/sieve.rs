@@ -73,8 +73,11 @@ pub(super) struct Strip {
 impl Strip {
     /// Returns the packed sieve in a section, if there is one.
     pub(super) fn packed(section: Range<usize>, units: u32) -> Option<Self> {
+        if units >= LEAST_UNITS {
+            return None;
+        }
         let fits = |narrowing: &usize| packed_bytes(units, *narrowing) == section.len();
-        let narrowing = (0..=NARROWEST).find(fits).filter(|_| units < LEAST_UNITS)?;
+        let narrowing = (0..=NARROWEST).find(fits)?;
         Some(Self { first: 0, units, start: section.start, stride_bits: units as usize, narrowing })
     }
 

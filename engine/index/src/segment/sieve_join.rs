@@ -54,7 +54,9 @@ impl SieveWriter {
         let before = units_of(&self.pending);
         if before < LEAST_UNITS.min(sieve.units) {
             self.pending.iter_mut().for_each(|block| block.set_narrowing(sieve.narrowing));
-        } else if let Some(last) = self.pending.last().filter(|_| sieve.units < LEAST_UNITS) {
+        } else if sieve.units < LEAST_UNITS
+            && let Some(last) = self.pending.last()
+        {
             sieve.set_narrowing(last.narrowing);
         }
         let continues = |last: &BlockSieve| {

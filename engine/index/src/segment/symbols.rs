@@ -439,9 +439,10 @@ impl SymbolFile {
         &self,
         condition: &GramExpr,
     ) -> Result<Option<Vec<u32>>, IndexError> {
-        let Some(tables) = self.gram_tables.as_ref().filter(|_| *condition != GramExpr::All) else {
+        let Some(tables) = self.gram_tables.as_ref() else { return Ok(None) };
+        if *condition == GramExpr::All {
             return Ok(None);
-        };
+        }
         let blobs = (self.file.range(STARTS).len() / u32::BYTES).saturating_sub(1) as u32;
         let mut lookups = Vec::with_capacity(tables.len());
         for (number, ((first, _), table)) in self.parts.iter().zip(tables).enumerate() {
@@ -492,7 +493,10 @@ impl SymbolFile {
     /// A file in cold storage has no spellings, as its dictionaries would have to be fetched as a whole.
     pub(crate) fn spellings(&self, similar: &SimilarNames) -> Result<Spellings, IndexError> {
         let mut all = Spellings::default();
-        for (first, part) in self.parts.iter().filter(|_| !self.file.is_remote()) {
+        if self.file.is_remote() {
+            return Ok(all);
+        }
+        for (first, part) in &self.parts {
             let Spellings { names, blobs } = part.dictionary.spellings(similar)?;
             all.names.extend(names);
             all.blobs.extend(blobs.iter().map(|blob| first + blob));

@@ -11,9 +11,11 @@ pub(super) fn depths(update: &CommitUpdate, stored: &Places) -> HashMap<CommitKe
     let graph = &update.graph;
     // With `keep`, the graph lacks the stored commits, any of which may be a parent.
     let mut least: HashMap<u32, u8> = HashMap::new();
-    for (key, place) in stored.iter().filter(|_| update.keep) {
-        let least = least.entry(key.seconds()).or_default();
-        *least = place.depth.saturating_add(1).max(*least);
+    if update.keep {
+        for (key, place) in stored {
+            let least = least.entry(key.seconds()).or_default();
+            *least = place.depth.saturating_add(1).max(*least);
+        }
     }
     let known = |key| stored.get(key).filter(|place| place.is_current).map(|place| place.depth);
     let mut depths: Vec<Option<u8>> = graph.iter().map(|node| known(&node.key)).collect();

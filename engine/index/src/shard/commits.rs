@@ -425,7 +425,7 @@ fn record_update(
     lives: &BTreeMap<u64, Live>,
 ) -> Coverage {
     let id = update.repository.id;
-    let before = manifest.repositories.get(&id).filter(|_| update.keep);
+    let before = if update.keep { manifest.repositories.get(&id) } else { None };
     let coverage = coverage_of(update, places, lives, before.and_then(|state| state.coverage));
     let revision = |(name, (commit, _)): (&RevisionName, &(String, _))| {
         (name.clone(), RevisionState { commit: commit.clone(), indexed_at: now_ms() })
@@ -488,7 +488,9 @@ fn add_places(
     let view = segment.view()?;
     for commit in view.commits().within(view.documents_in(id)) {
         let message = commit.documents.start;
-        if let Some(key) = CommitKey::of_path(view.path(message)).filter(|_| is_alive(message)) {
+        if let Some(key) = CommitKey::of_path(view.path(message))
+            && is_alive(message)
+        {
             let depth = commit.depth(&view);
             let is_current = commit.is_current(&view);
             let documents = commit.documents.clone();

@@ -369,14 +369,14 @@ impl Shard {
     ) -> Result<HistoryEntry, IndexError> {
         let authors = update.authors.len();
         assert!(update.changes.iter().all(|change| (change.author as usize) < authors));
-        let before = self.history(id).filter(|_| update.keep);
+        let before = if update.keep { self.history(id) } else { None };
         let number = self.next_id.fetch_add(1, Ordering::Relaxed);
         write(&self.folder.join(file_name(number)), update, before.as_deref())?;
         let entry = HistoryEntry {
             number,
             commits: update.commits.clone(),
             complete: update.complete,
-            gaps: gaps.filter(|_| !update.complete).cloned(),
+            gaps: if update.complete { None } else { gaps.cloned() },
             decoded: true,
             recent: None,
         };

@@ -226,8 +226,11 @@ impl Shard {
             Arc::make_mut(&mut snapshot).segments.retain(|loaded| !is_left_out(loaded));
         }
         let smallest = |is_due: fn(&&Loaded) -> bool| {
-            let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
-            let due = segments.filter(is_due).filter(|loaded| !self.has_text_only(loaded));
+            if !self.is_of_code() {
+                return None;
+            }
+            let due = snapshot.segments.iter().filter(is_due);
+            let due = due.filter(|loaded| !self.has_text_only(loaded));
             due.min_by_key(|loaded| loaded.entry.bytes).cloned().map(Box::new)
         };
         Ok(if let Some(inputs) = self.many_small(&snapshot) {

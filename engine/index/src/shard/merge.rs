@@ -58,7 +58,7 @@ impl Shard {
             symbols.push(self.write_symbols(&segment, &merge.symbols, cancelled)?);
             Ok(())
         };
-        let written = built.iter().filter(|_| with_symbols).try_for_each(write_symbols);
+        let written = if with_symbols { built.iter().try_for_each(write_symbols) } else { Ok(()) };
         let merged = written.and_then(|()| {
             fail::fail_point!("merge-before-commit");
             self.commit_merge(inputs, &merge, &built, &symbols)

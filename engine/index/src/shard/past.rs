@@ -402,8 +402,10 @@ impl PastRevisions {
         }
         // Only searches for definitions get the cached symbols. Otherwise the ranking would depend on earlier searches.
         let mut symbols = BTreeMap::new();
-        for one in temporary.iter().filter(|_| with_symbols) {
-            symbols.insert(one.entry.id, self.symbols(one, allowance).map_err(failed)?);
+        if with_symbols {
+            for one in &temporary {
+                symbols.insert(one.entry.id, self.symbols(one, allowance).map_err(failed)?);
+            }
         }
 
         for loaded in &mut snapshot.segments {

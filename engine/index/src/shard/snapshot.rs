@@ -340,8 +340,10 @@ impl Loaded {
         entry: &SegmentEntry,
         before: Option<&Snapshot>,
     ) -> Result<Self, IndexError> {
-        let known = before.and_then(|before| before.segment(entry.id));
-        let known = known.filter(|_| folder.keeps(&entry.segment_file()));
+        let known = match before.and_then(|before| before.segment(entry.id)) {
+            Some(known) if folder.keeps(&entry.segment_file()) => Some(known),
+            _ => None,
+        };
         let segment = match known {
             Some(known) => Arc::clone(&known.segment),
             None => Arc::new(Segment::from_file(folder.open(&entry.segment_file())?)?),

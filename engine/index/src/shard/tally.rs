@@ -83,10 +83,12 @@ impl Shard {
                 tally.index_bytes += share.of(loaded.bytes());
             }
         }
-        for loaded in commits.segments.iter().filter(|_| self.is_of_code()) {
-            for share in shares(loaded) {
-                let Some(tally) = all.get_mut(&share.id) else { continue };
-                tally.history_bytes += share.of(loaded.bytes());
+        if self.is_of_code() {
+            for loaded in &commits.segments {
+                for share in shares(loaded) {
+                    let Some(tally) = all.get_mut(&share.id) else { continue };
+                    tally.history_bytes += share.of(loaded.bytes());
+                }
             }
         }
         all.into_values().collect()

@@ -127,7 +127,7 @@ impl Shard {
         let progress = UntilClosed { gate: &self.gate, progress };
         let mut tries = 0;
         loop {
-            let sharing = updates.sharing.filter(|_| tries < SHARING_TRIES);
+            let sharing = if tries < SHARING_TRIES { updates.sharing } else { None };
             let (new, holders) = self.build_missing(updates, sharing, &progress)?;
             let applied = self.commit_updates(updates, &new, &holders);
             if applied.is_err() {

@@ -54,7 +54,8 @@ impl Source {
         // At most one in three replacements fails as well, so that the search ends.
         let parts = parts.into_iter().map(|shards| {
             let other = Self::new(shards, self.cursor.clone(), random);
-            let breaks_after = other.breaks_after.filter(|_| random.once_in(2));
+            let breaks = other.breaks_after.is_some() && random.once_in(2);
+            let breaks_after = if breaks { other.breaks_after } else { None };
             Self { breaks_after, ..other }
         });
         parts.collect()

@@ -116,7 +116,9 @@ impl Naive {
             for atom in self.shown.iter().filter(|atom| atom.positive) {
                 let ranges =
                     |text| atom.regex.find_iter(text).map(|found| (found.start(), found.end()));
-                if let Some(text) = doc.text.as_ref().filter(|_| self.in_content(&atom.pattern)) {
+                if let Some(text) = &doc.text
+                    && self.in_content(&atom.pattern)
+                {
                     hits.extend(ranges(text));
                 }
                 if self.in_path(&atom.pattern) {

@@ -47,9 +47,9 @@ fn write(set: &ShardSet, source: &Memory, repository: &RepositoryInfo) {
             shard.remove_repository(repository.id).unwrap();
             before = None;
         }
-        let change = match before.take().filter(|_| update % 3 != 0) {
-            Some(before) => difference("main", &before, &after),
-            None => replace_with("main", &after),
+        let change = match before.take() {
+            Some(before) if update % 3 != 0 => difference("main", &before, &after),
+            _ => replace_with("main", &after),
         };
         let update = RepositoryUpdate { repository: repository.clone(), revisions: vec![change] };
         shard.apply(&update, source, &NoProgress).unwrap();

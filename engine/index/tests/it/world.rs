@@ -83,8 +83,11 @@ fn shown_bytes(file: &[u8]) -> Vec<u8> {
 pub(crate) fn text_of(bytes: &[u8]) -> Option<Vec<u8>> {
     let pairs = || bytes[2..].chunks_exact(2);
     let utf16 = |unit: fn([u8; 2]) -> u16| {
+        if !bytes.len().is_multiple_of(2) {
+            return None;
+        }
         let units: Vec<u16> = pairs().map(|pair| unit([pair[0], pair[1]])).collect();
-        String::from_utf16(&units).ok().filter(|_| bytes.len().is_multiple_of(2))
+        String::from_utf16(&units).ok()
     };
     let text = match bytes.get(..2) {
         Some([0xff, 0xfe]) => utf16(u16::from_le_bytes),

@@ -63,8 +63,10 @@ fn possible_files(
     let (mut plan, rows) = plan_syntax(syntax);
     let mut runs = plan.crosses_lines.then(|| Runs::new(syntax)).flatten();
     let narrows = plan.min_len > 0 && (plan.expr != GramExpr::All || runs.is_some());
-    let Some(indexed) = state.and_then(|state| state.revisions.get(revision)).filter(|_| narrows)
-    else {
+    if !narrows {
+        return Ok(None);
+    }
+    let Some(indexed) = state.and_then(|state| state.revisions.get(revision)) else {
         return Ok(None);
     };
     let live = snapshot.segments.iter().map(|one| Some((one, one.live.of(id)?.get(revision)?)));

@@ -102,7 +102,9 @@ impl Screen<'_> {
         } else {
             has_grams(grams, self.segment.content_lists())
         };
-        let fragments = fragments.filter(|_| self.outline.long_lines.is_some());
+        if self.outline.long_lines.is_none() {
+            return in_unit;
+        }
         let has_all = |runs: &Runs| self.has_runs(runs, &runs.needed);
         in_unit || fragments.is_some_and(|fragments| fragments.runs().is_none_or(has_all))
     }

@@ -193,7 +193,10 @@ impl SegmentCandidates<'_> {
     /// Lets [`Self::may_hold`] rule out more units. Cold segments are left out, since their lists and rows would be
     /// fetched one after another.
     pub(crate) async fn read_costly_edges(&self, query: &Compiled) -> Result<(), IndexError> {
-        let Some(read) = self.read().filter(|_| !self.view.may_be_cold()) else { return Ok(()) };
+        let Some(read) = self.read() else { return Ok(()) };
+        if self.view.may_be_cold() {
+            return Ok(());
+        }
         for ((atom, found), shortcuts) in query.atoms.iter().zip(&read.units).zip(&read.shortcuts) {
             shortcuts.read_edges(&self.view, atom, &found.units, Cost::High).await?;
         }
@@ -328,9 +331,12 @@ pub(crate) async fn candidates<'a>(
             Some(_) => unsearched.extend(OmittedKind::split(&view, documents)?),
         }
     }
-    let withheld = withheld
-        .filter(|_| query.searches_text())
-        .map_or(0, |all| finder.left_by_filters(&query.expr, &filters, &all).count());
+    let withheld = match withheld {
+        Some(all) if query.searches_text() => {
+            finder.left_by_filters(&query.expr, &filters, &all).count()
+        }
+        _ => 0,
+    };
     let left_out = finder.files_left_out(&allowed, &left, &filters, &paths, pace)?;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     view.check()?;

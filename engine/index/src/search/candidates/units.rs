@@ -385,7 +385,7 @@ impl<'a> UnitReader<'a> {
             );
         }
         // Random data fills its sieve, so only the other lists can rule it out.
-        if let Some(dense) = view.outline.dense.as_ref().filter(|_| is_sifted) {
+        if is_sifted && let Some(dense) = view.outline.dense.as_ref() {
             let mut left = units.clone();
             left.and(dense);
             if !left.is_empty() {

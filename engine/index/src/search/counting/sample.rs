@@ -116,9 +116,9 @@ impl Groups {
         for group in [ALL, entry.groups[0] as usize, entry.groups[1] as usize] {
             let group = &mut self.0[group];
             group.matches += 1;
-            match group.room.checked_sub(cost).filter(|_| group.matches <= group.max_matches) {
-                Some(room) => group.room = room,
-                None => group.limit = group.limit.min(entry.priority),
+            match group.room.checked_sub(cost) {
+                Some(room) if group.matches <= group.max_matches => group.room = room,
+                _ => group.limit = group.limit.min(entry.priority),
             }
         }
     }
@@ -371,17 +371,27 @@ fn entries(
 /// Creates a group for each visible repository that the filters leave, unless there are too many.
 fn repository_groups<'a>(running: Running<'a>, groups: &mut Groups) -> HashMap<&'a str, u32> {
     // Without filters, the search may have ruled out segments by their text, on which no estimate may depend.
-    let is_filtered = !running.query.filters.is_empty();
-    let all = running.snapshots.iter().filter(|_| !is_filtered).flat_map(|one| one.infos.keys());
-    let left = running.segments.iter().filter(|_| is_filtered).flat_map(|segment| {
+    if running.query.filters.is_empty() {
+        let all = running.snapshots.iter().flat_map(|one| one.infos.keys());
+        let visible = all.filter(|id| running.request.visible.contains(id));
+        return groups_by_name(visible.map(|id| running.name(*id)), groups);
+    }
+    let left = running.segments.iter().flat_map(|segment| {
         segment.loaded.segment.meta.repositories.iter().filter(|id| {
             let documents = segment.view.documents_in(**id);
             segment.left.any_in(documents.start, documents.end)
         })
     });
+    groups_by_name(left.map(|id| running.name(*id)), groups)
+}
+
+fn groups_by_name<'a>(
+    names: impl Iterator<Item = &'a str>,
+    groups: &mut Groups,
+) -> HashMap<&'a str, u32> {
     let mut by_name = HashMap::new();
-    for id in all.filter(|id| running.request.visible.contains(id)).chain(left) {
-        by_name.entry(running.name(*id)).or_insert_with(|| groups.add_group());
+    for name in names {
+        by_name.entry(name).or_insert_with(|| groups.add_group());
         if by_name.len() > MAX_REPOSITORIES {
             return HashMap::new();
         }

@@ -51,11 +51,13 @@ impl<'a> Verifier<'a> {
         let mount = self.segments[segment as usize].mount_key();
         let mut files = Vec::new();
         for (number, other) in (0..).zip(self.segments) {
-            let live = other.loaded.live.of(revision.repository);
             let is_alike =
                 std::ptr::eq(other.snapshot, revision.snapshot) && other.mount_key() == mount;
-            let Some(live) = live.filter(|_| is_alike).and_then(|all| all.get(revision.name))
-            else {
+            if !is_alike {
+                continue;
+            }
+            let live = other.loaded.live.of(revision.repository);
+            let Some(live) = live.and_then(|all| all.get(revision.name)) else {
                 continue;
             };
             let may = &complete(other.read_lists(self.query))?.may;

@@ -159,7 +159,10 @@ impl Finder<'_, '_> {
         // Paths were tested only if a document passed the filters, so they are tested again.
         let mut paths = paths.to_vec();
         for (atom, matching) in self.query.atoms.iter().zip(&mut paths) {
-            for document in unknown.iter().filter(|_| atom.in_path) {
+            if !atom.in_path {
+                continue;
+            }
+            for document in unknown.iter() {
                 if atom.finds.is_match(self.view.path(document), pace).unwrap_or(true) {
                     matching.insert(document);
                 }

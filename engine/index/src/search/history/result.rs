@@ -129,8 +129,11 @@ impl Running<'_> {
         let diff = segment.diff_in(&verifier.whole)?;
         let old_path = Some(diff.old_path).filter(|path| !path.is_empty());
         change.old_path = old_path.map(|path| String::from_utf8_lossy(path).into_owned());
+        if !self.request.chunks {
+            return Ok(());
+        }
         let mut room = if verified.hits.is_empty() { FIRST_LINES } else { 0 };
-        for runs in diff.hunks.iter().filter(|_| self.request.chunks) {
+        for runs in &diff.hunks {
             let hits = within(&verified.hits, runs[0].bytes.start, runs[1].bytes.end);
             if room == 0 && hits.is_empty() {
                 continue;

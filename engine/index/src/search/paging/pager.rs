@@ -284,7 +284,7 @@ impl Pager {
                 listed: gitlinks.clone(),
                 unsearched: unsearched(segments),
             },
-            next: self.page.next.filter(|_| !stopped).map(at),
+            next: if stopped { None } else { self.page.next.map(at) },
             pinned: if stopped { String::new() } else { at((0, 0)) },
             explain,
             steps: steps.times.clone(),

@@ -194,8 +194,10 @@ impl Reading {
             next = self.skip_to(next, symbol.start);
             let occurrences = next..self.skip_to(next, symbol.start + symbol.length);
             let start = (symbol.start - offset) as usize;
-            let name = text.get(start..start + symbol.length as usize);
-            let Some(name) = name.filter(|_| !occurrences.is_empty()) else { continue };
+            let Some(name) = text.get(start..start + symbol.length as usize) else { continue };
+            if occurrences.is_empty() {
+                continue;
+            }
             let letters = name.iter().filter(|byte| !byte.is_ascii_punctuation()).count();
             let covered =
                 self.occurrences[occurrences.clone()].iter().map(|one| one.end - one.start);

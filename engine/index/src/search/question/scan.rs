@@ -99,7 +99,8 @@ pub(super) fn match_at(
     let from = at + common.min(term.stem);
     let end = (from..from + MAX_REST).find(|end| is_boundary(text, *end))?;
     let found = &folded[at..end];
-    let strength = match found.split_at_checked(term.stem).filter(|_| common >= term.stem) {
+    let stem_and_rest = if common >= term.stem { found.split_at_checked(term.stem) } else { None };
+    let strength = match stem_and_rest {
         Some((stem, rest)) if !starts_word => is_form(stem, rest).then_some(weights::INFIX)?,
         Some(_) if singular(found) == singular(word) => 1.0,
         Some((stem, rest)) if is_form(stem, rest) => weights::OTHER_FORM,

@@ -152,7 +152,10 @@ impl Collector {
     /// Counts all candidates by repository, language and author. Each must be known to match.
     pub(crate) fn add_all_candidates(&mut self, running: Running) -> Result<(), IndexError> {
         for found in running.segments.iter().filter(|found| found.has_candidates()) {
-            let Some(read) = found.read().filter(|_| running.pace().go_on()) else { break };
+            let Some(read) = found.read() else { break };
+            if !running.pace().go_on() {
+                break;
+            }
             let snapshot = found.snapshot;
             let segment = &found.loaded.segment;
             let view = &found.view;
@@ -190,7 +193,9 @@ impl Collector {
                 *self.further_languages.entry(language.name()).or_default() += count as u64;
             }
             for (language, count) in segment.languages.iter().zip(by_language) {
-                if let Some(language) = language.filter(|_| count > 0) {
+                if count > 0
+                    && let Some(language) = language
+                {
                     *self.languages.entry(language.name()).or_default() += count;
                 }
             }

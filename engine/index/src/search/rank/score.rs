@@ -393,7 +393,10 @@ fn longer_name(declaration: &Declaration, term: &str, weights: &Weights) -> Opti
 
 /// Returns whether an atom is a word such as `test` or `MockClient`.
 fn asks_for_tests(atom: &Atom) -> bool {
-    let text = atom.folded.as_deref().filter(|_| atom.positive).unwrap_or_default();
+    if !atom.positive {
+        return false;
+    }
+    let text = atom.folded.as_deref().unwrap_or_default();
     ["test", "mock", "fake", "example"].iter().any(|word| text.starts_with(word))
 }
 

@@ -20,7 +20,10 @@ impl Verifier<'_> {
         let length = candidates.blob_of(verified.document).length as f32;
         let mut score = self.closeness(&verified.hits);
         for (number, atom) in self.query.atoms.iter().enumerate() {
-            let Some(found) = self.found(number).filter(|_| is_term(atom)) else { continue };
+            if !is_term(atom) {
+                continue;
+            }
+            let Some(found) = self.found(number) else { continue };
             let count = found.count as f32;
             // As in BM25, each further match counts for less.
             score += 2.2 * count / (count + 1.2 * (0.25 + 0.75 * length / USUAL_LENGTH));

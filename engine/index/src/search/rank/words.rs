@@ -84,8 +84,10 @@ impl Verifier<'_> {
             last: None,
         });
         let mut terms: SmallVec<[Term; 4]> = terms.collect();
-        let rarest = fewest_hits(query, &self.found).first().filter(|_| terms.len() > 1);
-        let Some(rarest) = rarest else { return 0.0 };
+        if terms.len() < 2 {
+            return 0.0;
+        }
+        let Some(rarest) = fewest_hits(query, &self.found).first() else { return 0.0 };
         let mut best = 0f32;
         let mut anchor = None;
         for hit in hits {

@@ -150,7 +150,8 @@ fn holds(query: &Compiled, pace: &Pace, state: &RepositoryState, texts: &[&str])
         Expr::Filter(number) => Some(passes(&query.filters[*number], state)),
         _ => Some(false),
     };
-    decide(&query.expr, &leaf).filter(|_| !pace.has_run_out())
+    let verdict = decide(&query.expr, &leaf)?;
+    if pace.has_run_out() { None } else { Some(verdict) }
 }
 
 fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {

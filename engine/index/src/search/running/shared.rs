@@ -305,9 +305,11 @@ impl<'a> Running<'a> {
             path: path.to_vec(),
             generated: is_file && segment.view.flags_of(&document, path) & flag::GENERATED != 0,
             // A question finds its words in the submodule's own paths.
-            path_ranges: match mount.filter(|_| self.query.question.is_none()) {
-                Some(mount) => mount.own_ranges(&verified.path_ranges),
-                None => verified.path_ranges.clone(),
+            path_ranges: match mount {
+                Some(mount) if self.query.question.is_none() => {
+                    mount.own_ranges(&verified.path_ranges)
+                }
+                _ => verified.path_ranges.clone(),
             },
             submodule: mount.map(|mount| mount.found()),
             content: Some(segment.view.content_id(document.blob)?),

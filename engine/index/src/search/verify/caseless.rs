@@ -138,10 +138,12 @@ mod tests {
             let regex = compile(&pattern).unwrap();
             let text = text.as_bytes();
             prop_assert!(caseless.suits(text) || !text.is_ascii());
-            for from in (0..=text.len()).filter(|_| caseless.suits(text)) {
-                let expected = regex.find(&text[from..]).map(|one| (from + one.start(), from + one.end()));
-                prop_assert_eq!(caseless.find(text, from), expected);
-                prop_assert_eq!(caseless.find_by_eights(text, from), expected);
+            if caseless.suits(text) {
+                for from in 0..=text.len() {
+                    let expected = regex.find(&text[from..]).map(|one| (from + one.start(), from + one.end()));
+                    prop_assert_eq!(caseless.find(text, from), expected);
+                    prop_assert_eq!(caseless.find_by_eights(text, from), expected);
+                }
             }
         }
     }

@@ -26,8 +26,12 @@ impl Verifier<'_> {
         }
         let record = view.blobs.get(blob);
         let pieces = self.candidate_pieces(number, segment, &record);
-        let file = self.segments[segment as usize].loaded.symbols.as_ref();
-        let Some(file) = file.filter(|_| !pieces.is_empty()) else { return Ok(found) };
+        if pieces.is_empty() {
+            return Ok(found);
+        }
+        let Some(file) = self.segments[segment as usize].loaded.symbols.as_ref() else {
+            return Ok(found);
+        };
         // A generated file can have a hundred thousand definitions in other pieces. They matter only as containers.
         let symbols = if scope.container.is_empty() {
             let ranges = pieces.iter().map(|(offset, piece)| *offset..offset + piece.length);
@@ -37,7 +41,7 @@ impl Verifier<'_> {
         };
         let mut containers = Containers::new(&atom.pattern, &symbols, segment, document);
         // Letters that differ only in case can differ in length.
-        let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);
+        let name = if atom.pattern.case == Case::Sensitive { scope.name.as_ref() } else { None };
         for (offset, piece) in pieces {
             let [first, end] = [offset, offset + piece.length]
                 .map(|start| symbols.partition_point(|symbol| symbol.start < start));

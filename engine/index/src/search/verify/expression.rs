@@ -66,7 +66,7 @@ impl Expression {
         let lazy = |syntax: Hir| LazyRegex { syntax, is_for_names, compiled: OnceLock::new() };
         let caseless = Caseless::new(pattern);
         let weight = weight(&syntax);
-        let ascii = for_ascii_texts(&syntax).filter(|_| caseless.is_none()).map(lazy);
+        let ascii = if caseless.is_none() { for_ascii_texts(&syntax).map(lazy) } else { None };
         let mut whole = lazy(syntax);
         if !is_small(&whole.syntax) {
             whole.compiled = Some(compile_syntax(&whole.syntax, pattern.position.clone())?).into();
@@ -84,7 +84,11 @@ impl Expression {
 
     /// The error cannot occur: only patterns far below the size limit are compiled here.
     fn regex(&self, is_ascii: bool) -> Result<&Regex, Stopped> {
-        self.ascii.as_ref().filter(|_| is_ascii).unwrap_or(&self.whole).get().ok_or(Stopped)
+        let regex = match &self.ascii {
+            Some(ascii) if is_ascii => ascii,
+            _ => &self.whole,
+        };
+        regex.get().ok_or(Stopped)
     }
 
     /// Returns how many bytes of a long text can be searched without a check of the clock, at most `most`.
@@ -109,7 +113,7 @@ impl Expression {
             return interruptible.find_at(text, from, pace);
         }
         pace.take(work / USUAL_SPEED)?;
-        if let Some(caseless) = self.caseless.as_ref().filter(|_| is_ascii) {
+        if is_ascii && let Some(caseless) = &self.caseless {
             return Ok(caseless.find(text, from));
         }
         let found = self.regex(is_ascii)?.find(Input::new(text).range(from..));

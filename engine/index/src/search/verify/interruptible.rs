@@ -87,8 +87,11 @@ impl Interruptible {
         let nfa = compile(false)?;
         let at_start = nfa.is_always_start_anchored();
         let looks_back = !nfa.look_set_prefix_any().is_empty();
-        let prefilter =
-            Prefilter::from_hir_prefix(MatchKind::LeftmostFirst, syntax).filter(|_| !at_start);
+        let prefilter = if at_start {
+            None
+        } else {
+            Prefilter::from_hir_prefix(MatchKind::LeftmostFirst, syntax)
+        };
         let build = |nfa, config: Config| {
             let config = config
                 .unicode_word_boundary(true)

@@ -289,7 +289,10 @@ pub(crate) fn fetch_results(running: Running, found: &[Verified]) {
     if query.history.is_some() {
         let changes = found.map(|one| Candidate { segment: one.segment, document: one.document });
         let messages = changes.clone().filter_map(|change| message_of(segments, change));
-        let all: Vec<_> = messages.chain(changes.filter(|_| request.chunks)).collect();
+        let mut all: Vec<_> = messages.collect();
+        if request.chunks {
+            all.extend(changes);
+        }
         fetch_pieces(segments, &all);
         for Candidate { segment, document } in all {
             let pieces = segments[segment as usize].blob_of(document).piece_range();
@@ -303,7 +306,10 @@ pub(crate) fn fetch_results(running: Running, found: &[Verified]) {
         let mut next_line = u32::MAX;
         let blob = segment.blob_of(verified.document);
         // Only the bytes around a match in a long line are shown, and verification has fetched those.
-        for piece in blob.piece_range().rev().filter(|_| !blob.cut_line) {
+        if blob.cut_line {
+            continue;
+        }
+        for piece in blob.piece_range().rev() {
             let piece = segment.view.pieces.get(piece);
             let first = hits.partition_point(|hit| hit.line.saturating_add(context) < piece.line);
             if hits.get(first).is_some_and(|hit| hit.line.saturating_sub(context) < next_line) {

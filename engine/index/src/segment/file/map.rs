@@ -71,7 +71,9 @@ impl Map {
 
     /// Returns bytes, after waiting for those that are only in cold storage.
     pub(super) fn read(&self, range: Range<usize>) -> Result<&[u8], IndexError> {
-        if let Some(remote) = self.remote().filter(|_| !range.is_empty()) {
+        if let Some(remote) = self.remote()
+            && !range.is_empty()
+        {
             wait::for_bytes(remote, &self.path, range.start as u64..range.end as u64)?;
         }
         Ok(self.read_again(range))

@@ -141,7 +141,9 @@ pub(super) fn defining_any(
     let mut entries = Entries::new(leaves);
     let mut blobs = Vec::new();
     let mut next = entries.seek(prefix);
-    while let Some(value) = next.filter(|_| entries.name.starts_with(prefix)) {
+    while let Some(value) = next
+        && entries.name.starts_with(prefix)
+    {
         if accepts(&entries.name) {
             add_blobs(value, &mut blobs);
         }
@@ -184,7 +186,9 @@ fn read_leaves(bytes: &[u8], name: &[u8], wants_longer: bool) -> (Named, bool) {
     let mut entries = Entries::new(bytes);
     let mut named = Named::default();
     let mut next = entries.seek(name);
-    if let Some(value) = next.filter(|_| entries.name == name) {
+    if let Some(value) = next
+        && entries.name == name
+    {
         add_blobs(value, &mut named.exact);
         next = entries.advance();
     }
@@ -192,7 +196,9 @@ fn read_leaves(bytes: &[u8], name: &[u8], wants_longer: bool) -> (Named, bool) {
         return (named, true);
     }
     let mut values = Vec::new();
-    while let Some(value) = next.filter(|_| entries.name.starts_with(name)) {
+    while let Some(value) = next
+        && entries.name.starts_with(name)
+    {
         if values.len() == MAX_PREFIX_NAMES {
             return (Named { is_common: true, ..named }, true);
         }
@@ -280,7 +286,11 @@ mod tests {
             let from = names.range(name.clone()..).take_while(|(one, _)| one.starts_with(&name));
             let longer: Vec<_> = from.filter(|(one, _)| **one != name).map(|one| one.1).collect();
             let is_common = longer.len() > MAX_PREFIX_NAMES;
-            let longer = longer.into_iter().flatten().copied().filter(|_| !is_common).collect();
+            let longer = if is_common {
+                Vec::new()
+            } else {
+                longer.into_iter().flatten().copied().collect()
+            };
             let exact = names.get(&name).cloned().unwrap_or_default();
             let find = |wants_longer| {
                 complete(look_up(&file, file.range(2), name.as_bytes(), wants_longer)).unwrap()
