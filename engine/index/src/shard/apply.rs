@@ -146,7 +146,8 @@ impl Changes {
     pub(crate) fn plan(
         live: BTreeMap<u64, Live>,
         snapshot: &Snapshot,
-        (repository, revisions): (RepositoryId, &[RevisionChange]),
+        repository: RepositoryId,
+        revisions: &[RevisionChange],
         limit: u64,
     ) -> Result<Self, IndexError> {
         let Locator { segments } = Locator::new(snapshot, repository, limit)?;

@@ -69,7 +69,7 @@ impl CommitViews {
         self.tips.lock().remove(&id);
     }
 
-    fn reaches(&self, (id, name): (RepositoryId, &str), tip: &str, commit: &str) -> bool {
+    fn reaches(&self, id: RepositoryId, name: &str, tip: &str, commit: &str) -> bool {
         let tips = self.tips.lock();
         let tips = tips.get(&id).and_then(|revisions| revisions.get(name));
         let mut from_commit = tips.into_iter().flatten().skip_while(|one| *one != commit);
@@ -82,7 +82,7 @@ impl CommitViews {
             let Some(state) = code.manifest.repositories.get(id) else { continue };
             for (name, read) in &stored.revisions {
                 let tip = state.revisions.get(name).map(|revision| &revision.commit);
-                let reaches = |tip: &String| self.reaches((*id, name), tip, &read.commit);
+                let reaches = |tip: &String| self.reaches(*id, name, tip, &read.commit);
                 if tip.is_some_and(|tip| *tip == read.commit || reaches(tip)) {
                     continue;
                 }
@@ -177,7 +177,7 @@ impl Shard {
         for (name, read) in &stored.revisions {
             let Some(tip) = state.revisions.get(name).map(|one| &one.commit) else { continue };
             if ancestors.get(tip).is_some_and(|known| known.contains(&read.commit))
-                && !index.views.reaches((id, name), tip, &read.commit)
+                && !index.views.reaches(id, name, tip, &read.commit)
             {
                 self.note_fast_forward(id, name, &read.commit, tip);
                 let mut revealed = index.views.revealed.lock();

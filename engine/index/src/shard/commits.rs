@@ -406,9 +406,9 @@ impl Shard {
             let id = update.repository.id;
             let mut places = stored_places(&snapshot, id)?;
             for (number, segment) in &segments {
-                add_places(&mut places, (*number, segment), id, |_| true)?;
+                add_places(&mut places, *number, segment, id, |_| true)?;
             }
-            update_live_sets(&mut lives, &snapshot, (update, bases.get(&id)), &places);
+            update_live_sets(&mut lives, &snapshot, update, bases.get(&id), &places);
             coverages.push(record_update(&mut manifest, update, &places, &lives));
         }
         lives.retain(|id, live| snapshot.segment(*id).is_none_or(|loaded| *loaded.live != *live));
@@ -474,14 +474,15 @@ fn stored_places(snapshot: &Snapshot, id: RepositoryId) -> Result<Places, IndexE
     let mut places = Places::new();
     for loaded in snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some()) {
         let is_alive = |document| loaded.alive.contains(document);
-        add_places(&mut places, (loaded.entry.id, &loaded.segment), id, is_alive)?;
+        add_places(&mut places, loaded.entry.id, &loaded.segment, id, is_alive)?;
     }
     Ok(places)
 }
 
 fn add_places(
     places: &mut Places,
-    (number, segment): (u64, &Segment),
+    number: u64,
+    segment: &Segment,
     id: RepositoryId,
     is_alive: impl Fn(u32) -> bool,
 ) -> Result<(), IndexError> {
@@ -504,7 +505,8 @@ fn add_places(
 fn update_live_sets(
     lives: &mut BTreeMap<u64, Live>,
     snapshot: &Snapshot,
-    (update, bases): (&CommitUpdate, Option<&Bases>),
+    update: &CommitUpdate,
+    bases: Option<&Bases>,
     places: &Places,
 ) {
     let id = update.repository.id;

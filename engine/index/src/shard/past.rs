@@ -79,6 +79,13 @@ pub(crate) enum Needs {
     Ancestors,
 }
 
+#[derive(Clone, Copy)]
+pub(crate) struct Requirements<'a> {
+    pub(crate) needs: Needs,
+    /// The revisions may lack the files that this rules out.
+    pub(crate) filter: Option<&'a dyn FileFilter>,
+}
+
 /// Reason why the commits of a repository were not added.
 pub(crate) enum Refusal {
     Late,
@@ -280,15 +287,17 @@ impl PastRevisions {
     }
 
     /// Returns a copy of `base` with the wanted commits as revisions. Calls `refuse` for each repository whose commits
-    /// cannot be added. The revisions may lack the files that `filter` rules out.
+    /// cannot be added.
     pub(crate) fn extend(
         &self,
-        (shard, base): (u32, &Snapshot),
+        shard: u32,
+        base: &Snapshot,
         wanted: &[Wanted],
-        (allowance, needs): (&Allowance, Needs),
-        filter: Option<&dyn FileFilter>,
+        allowance: &Allowance,
+        requirements: Requirements<'_>,
         refuse: &mut dyn FnMut(&RepositoryInfo, Refusal),
     ) -> Arc<Snapshot> {
+        let Requirements { needs, filter } = requirements;
         let commits = wanted.iter().map(|one| (one.repository.id, one.commits.clone())).collect();
         let filter_key = filter.map(|filter| filter.key().to_owned());
         let mut key = Key { shard, base: base.state(), needs, filter: filter_key, commits };
@@ -326,7 +335,8 @@ impl PastRevisions {
     pub(crate) fn rewind(
         &self,
         base: &Snapshot,
-        (wanted, added): (&Wanted, &[&RevisionName]),
+        wanted: &Wanted,
+        added: &[&RevisionName],
         allowance: &Allowance,
         with_symbols: bool,
     ) -> Result<Arc<Snapshot>, Refusal> {

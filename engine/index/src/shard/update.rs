@@ -166,7 +166,7 @@ impl Shard {
         for (&repository, Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
             let changes =
-                Changes::plan(BTreeMap::new(), &snapshot, (repository, &update.revisions), limit)?;
+                Changes::plan(BTreeMap::new(), &snapshot, repository, &update.revisions, limit)?;
             documents.reserve(changes.missing.len());
             for (entry, revisions) in changes.missing {
                 documents.push(NewDocument { repository, entry, known: None });
@@ -213,7 +213,7 @@ impl Shard {
         let mut applied = counts_of(&new.built, holders);
         for (&id, entry @ Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
-            let changes = Changes::plan(live, &snapshot, (id, &update.revisions), limit)?;
+            let changes = Changes::plan(live, &snapshot, id, &update.revisions, limit)?;
             let applied = applied.entry(id).or_default();
             if applied.documents_added < changes.missing.len() as u64 {
                 // A merge has dropped deleted documents that this update would have restored. The next try builds them.

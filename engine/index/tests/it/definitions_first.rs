@@ -9,13 +9,14 @@ const USERS: usize = 200;
 
 /// Indexes the definition, and files of 30 KB that use it.
 fn prepared(
-    definition: (&str, &str),
+    path: &str,
+    definition: &str,
     user: impl Fn(usize) -> (String, String),
 ) -> (TempDir, ShardSet) {
     let filler = "// Nothing of interest is in this line of the file.\n".repeat(600);
     let users = (0..USERS).map(user).map(|(path, text)| (path, text + &filler));
     let mut files = Vec::from_iter(users);
-    files.push((definition.0.to_owned(), definition.1.to_owned()));
+    files.push((path.to_owned(), definition.to_owned()));
     let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_bytes())));
     let (folder, set) = indexed(&files);
     settle(&set);
@@ -28,7 +29,7 @@ fn ranked(set: &ShardSet, query: &str) -> Vec<String> {
 
 #[test]
 fn a_type_precedes_the_fields_that_are_named_after_it() {
-    let (_folder, set) = prepared(("z/model.h", "struct gadget {\n int slot;\n};\n"), |number| {
+    let (_folder, set) = prepared("z/model.h", "struct gadget {\n int slot;\n};\n", |number| {
         let text = format!("struct part{number} {{\n struct gadget *gadget;\n}};\n");
         (format!("a/gadget_user{number}.c"), text)
     });
@@ -47,7 +48,7 @@ fn a_type_precedes_the_fields_that_are_named_after_it() {
 #[test]
 fn a_package_and_a_name_find_the_definition_before_its_uses() {
     let (_folder, set) =
-        prepared(("z/gate/a.go", "package gate\n\ntype Latch struct{}\n"), |number| {
+        prepared("z/gate/a.go", "package gate\n\ntype Latch struct{}\n", |number| {
             let text = format!("package part{number}\n\nvar latch gate.Latch\n");
             (format!("a/part{number}/work.go"), text)
         });

@@ -29,7 +29,8 @@ fn files(source: &Memory) -> Vec<FileEntry> {
 /// Indexes the common files after a change. Returns the number of contents that were stored for it.
 fn add_changed(
     set: &ShardSet,
-    (repository, sharing): (&RepositoryInfo, Sharing),
+    repository: &RepositoryInfo,
+    sharing: Sharing,
     progress: &dyn ProgressSink,
     change: impl FnOnce(&Memory, &mut Vec<FileEntry>),
 ) -> u64 {
@@ -44,7 +45,7 @@ fn add_changed(
 }
 
 fn add(set: &ShardSet, repository: &RepositoryInfo, sharing: Sharing) -> u64 {
-    add_changed(set, (repository, sharing), &NoProgress, |_, _| ())
+    add_changed(set, repository, sharing, &NoProgress, |_, _| ())
 }
 
 fn holders(set: &ShardSet, query: &str) -> Vec<u128> {
@@ -62,7 +63,7 @@ fn a_fork_stores_only_its_changes_and_has_the_symbols_at_once() {
     assert_eq!(add(&set, &public(3), Sharing::Public), 0);
     assert_eq!(holders(&set, "sym:/^file_7$/"), [2, 3]);
     assert_eq!(settle(&set), (0, 0));
-    let stored = add_changed(&set, (&public(1), Sharing::Public), &NoProgress, |source, files| {
+    let stored = add_changed(&set, &public(1), Sharing::Public, &NoProgress, |source, files| {
         files[7].content = source.put(b"fn changed() {}");
         files[8].path = b"vendor/moved.rs".to_vec();
         files[9].path = b"9.txt".to_vec();
@@ -84,10 +85,9 @@ fn a_fork_gets_no_text_and_no_unit_that_it_has_not_supplied() {
     for stored in [Stored::Missing, Stored::Corrupt, Stored::Bytes(b"forged".to_vec())] {
         let (_folder, set) = open();
         add(&set, &public(1), Sharing::Public);
-        let count =
-            add_changed(&set, (&public(2), Sharing::Public), &NoProgress, |source, files| {
-                source.set(files[177].content, stored);
-            });
+        let count = add_changed(&set, &public(2), Sharing::Public, &NoProgress, |source, files| {
+            source.set(files[177].content, stored);
+        });
         assert!(count <= UNIT, "{count}");
         assert_eq!(holders(&set, "content:file_177"), [1]);
         let visible = Visible::Only(Arc::new([repository_id(2)].into()));
@@ -131,11 +131,11 @@ fn the_original_may_change_or_go_while_a_fork_is_compared() {
         let (_folder, set) = open();
         add(&set, &public(2), Sharing::Public);
         let push = Meanwhile(Once::new(), || {
-            add_changed(&set, (&public(2), Sharing::Public), &NoProgress, |_, files| {
+            add_changed(&set, &public(2), Sharing::Public, &NoProgress, |_, files| {
                 files.truncate(kept)
             });
         });
-        assert_eq!(add_changed(&set, (&public(1), Sharing::Public), &push, |_, _| ()), stored);
+        assert_eq!(add_changed(&set, &public(1), Sharing::Public, &push, |_, _| ()), stored);
         assert_eq!(holders(&set, "content:fn"), [vec![1; FILES as usize], vec![2; kept]].concat());
     }
 }

@@ -142,8 +142,7 @@ impl Planned {
         let rewound = after.map(|after| rewind(past, &query, request, after, &mut pinned, count));
         let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
-        let opened =
-            wanted.map(|all| mounted::open(all, past, &query, request, (&pinned, &places)));
+        let opened = wanted.map(|all| mounted::open(all, past, &query, request, &pinned, &places));
         let (mounts, not_mounted) = opened.unwrap_or_default();
         let hash = task.is_at(SubmoduleStep::Search).then(|| mounted::hash(&mounts));
         pinned.pin_visible(&request.visible, query.about, hash)?;

@@ -55,7 +55,7 @@ impl PreparedQuery {
 
     /// Returns false if the query's filters exclude the whole repository.
     pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
-        may_match(&self.compiled, (repository, texts))
+        may_match(&self.compiled, repository, texts)
     }
 
     /// Returns false if filters and trigrams rule out every document, including those without indexed text. It reads no content.

@@ -130,7 +130,8 @@ impl<'a> Ledger<'a> {
     }
 
     fn selects(&self, visible: &Visible, one: Described) -> bool {
-        visible.contains(&one.0.id) && may_match(self.running.query, one)
+        let (info, texts) = one;
+        visible.contains(&info.id) && may_match(self.running.query, info, texts)
     }
 
     fn has_room(&self, cause: GapCause) -> bool {
@@ -203,11 +204,11 @@ impl<'a> Ledger<'a> {
     fn enter_listed_by_forges(&mut self, facts: &'a CatalogFacts) {
         let query = self.running.query;
         for (info, texts) in facts.not_added.iter() {
-            if may_match(query, (info, texts)) {
+            if may_match(query, info, texts) {
                 self.write(GapCause::NotAdded, Cow::Borrowed(&info.name), Remark::None);
             }
         }
-        if facts.without_readers.iter().any(|(info, texts)| may_match(query, (info, texts))) {
+        if facts.without_readers.iter().any(|(info, texts)| may_match(query, info, texts)) {
             self.entries.insert(GapCause::AccessUnconfirmed, BTreeMap::new());
         }
     }

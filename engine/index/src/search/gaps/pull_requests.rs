@@ -25,7 +25,7 @@ pub(super) fn causes_of_list(query: &Compiled, state: &RepositoryState) -> Vec<G
     let mut causes = Vec::from_iter(list.is_outdated.then_some(GapCause::PullRequestsOutdated));
     // An unlisted pull request has none of the listed numbers.
     let passes = |filter: &PullRequestFilter| list.get(filter.number?).map(|_| false);
-    if list.has_unlisted && may_match_in(query, (&state.info, &state.texts), &passes) {
+    if list.has_unlisted && may_match_in(query, &state.info, &state.texts, &passes) {
         causes.push(if list.open.is_empty() {
             GapCause::PullRequestsWithheld
         } else {
@@ -37,10 +37,10 @@ pub(super) fn causes_of_list(query: &Compiled, state: &RepositoryState) -> Vec<G
 
 /// Returns the listed pull requests that may match, and whose latest files the index lacks.
 pub(super) fn unindexed<'a>(query: &Compiled, state: &'a RepositoryState) -> Vec<&'a PullRequest> {
-    let repository = (&state.info, &state.texts);
+    let RepositoryState { info, texts, .. } = state;
     let open = state.pull_requests().into_iter().flat_map(|list| &list.open);
     open.filter(|one| one.left_out.is_some() || state.pull_request_in(&one.branch()).is_none())
-        .filter(|one| may_match_in(query, repository, &|filter| Some(filter.passes(one))))
+        .filter(|one| may_match_in(query, info, texts, &|filter| Some(filter.passes(one))))
         .collect()
 }
 

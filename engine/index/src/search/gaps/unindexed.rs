@@ -7,14 +7,15 @@ use crate::search::candidates::pull_requests::PullRequestFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 
 /// Returns false if no file of a repository can match.
-pub(crate) fn may_match(query: &Compiled, one: (&RepositoryInfo, &ForgeTexts)) -> bool {
-    may_match_in(query, one, &|_| None)
+pub(crate) fn may_match(query: &Compiled, info: &RepositoryInfo, texts: &ForgeTexts) -> bool {
+    may_match_in(query, info, texts, &|_| None)
 }
 
 /// Like [`may_match`], for the files of a pull request. `passes` returns whether it passes a filter, if that is known.
 pub(super) fn may_match_in(
     query: &Compiled,
-    (info, texts): (&RepositoryInfo, &ForgeTexts),
+    info: &RepositoryInfo,
+    texts: &ForgeTexts,
     passes: &dyn Fn(&PullRequestFilter) -> Option<bool>,
 ) -> bool {
     let leaf = |expr: &Expr| match expr {

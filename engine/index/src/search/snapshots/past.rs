@@ -20,7 +20,7 @@ use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
 use crate::shard::past::{
     Allowance, CommitSource, FileFilter, MAX_SEARCH_BYTES, MAX_SEARCH_REPOSITORIES, Needs,
-    PastRevisions, Refusal, SourceError, Wanted,
+    PastRevisions, Refusal, Requirements, SourceError, Wanted,
 };
 
 /// Number of repositories whose mirrors are open at once.
@@ -92,9 +92,10 @@ pub(crate) fn add_commits(
             let shard = pinned.shards[place].number();
             let refuse =
                 &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
-            let base = (shard, &*pinned.snapshots[place]);
+            let base = &pinned.snapshots[place];
+            let requirements = Requirements { needs: needs(query), filter };
             let snapshot =
-                past.extend(base, &wanted, (&lookup.allowance, needs(query)), filter, refuse);
+                past.extend(shard, base, &wanted, &lookup.allowance, requirements, refuse);
             pinned.cursor.shards[place] = (shard, snapshot.state());
             pinned.snapshots[place] = snapshot;
         }
@@ -168,8 +169,9 @@ impl<'a> Lookup<'a> {
             refused.push(repository.id);
             gaps.refuse(query, repository, why);
         };
-        let base = (pinned.shards[place].number(), snapshot);
-        past.extend(base, &wanted, (allowance, needs(query)), None, refuse)
+        let shard = pinned.shards[place].number();
+        let requirements = Requirements { needs: needs(query), filter: None };
+        past.extend(shard, snapshot, &wanted, allowance, requirements, refuse)
     }
 
     /// Returns the repositories in which to look for the names, in the order of their snapshots.

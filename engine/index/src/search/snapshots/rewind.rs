@@ -98,5 +98,5 @@ fn from_history(
     let added: Vec<&RevisionName> =
         now.iter().map(|(name, _)| *name).filter(|name| !before.contains_key(name)).collect();
     let wanted = Wanted { repository: Arc::clone(info), source, commits: moved };
-    past.rewind(snapshot, (&wanted, &added), allowance, query.asks_for_definitions())
+    past.rewind(snapshot, &wanted, &added, allowance, query.asks_for_definitions())
 }

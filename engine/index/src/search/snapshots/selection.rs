@@ -31,7 +31,7 @@ impl Selected<'_> {
 
 /// Returns whether a repository may have results, by its name and its attributes.
 pub(crate) fn selects(query: &Compiled, state: &RepositoryState) -> bool {
-    may_match(query, (&state.info, &state.texts))
+    may_match(query, &state.info, &state.texts)
 }
 
 /// Returns the selected repositories that pass `keep`, which is tested first.

@@ -52,7 +52,7 @@ impl<'a> Lister<'a> {
     }
 
     pub(crate) fn list_mount(&mut self, one: &Mounted) -> Result<(), IndexError> {
-        self.list((&one.snapshot, one.id), &one.mount.parent, &one.mount.folder, &one.revisions)
+        self.list(&one.snapshot, one.id, &one.mount.parent, &one.mount.folder, &one.revisions)
     }
 
     pub(crate) fn list_parents(
@@ -70,7 +70,7 @@ impl<'a> Lister<'a> {
             let is_folder = snapshot.folders.contains(&id);
             let names = state.revisions.keys().filter(|name| self.needs(&parent, name, is_folder));
             let revisions = Vec::from_iter(names.map(|name| (name.clone(), vec![name.clone()])));
-            self.list((snapshot, id), &parent, "", &revisions)?;
+            self.list(snapshot, id, &parent, "", &revisions)?;
         }
         Ok(())
     }
@@ -151,7 +151,8 @@ impl<'a> Lister<'a> {
     /// `revisions` are those of the repository `id`, each with the parent's revisions that it stands for.
     fn list(
         &mut self,
-        (snapshot, id): (&Snapshot, RepositoryId),
+        snapshot: &Snapshot,
+        id: RepositoryId,
         parent: &Parent,
         folder: &str,
         revisions: &[(RevisionName, Vec<RevisionName>)],

@@ -40,7 +40,8 @@ pub(crate) fn open(
     past: &PastRevisions,
     query: &Compiled,
     request: &SearchRequest,
-    (pinned, places): (&Pinned, &ShardPlaces),
+    pinned: &Pinned,
+    places: &ShardPlaces,
 ) -> (Vec<Mounted>, Vec<Gap>) {
     let mut lookup = Lookup::new(past, query, request);
     let mut here = Vec::new();

@@ -80,7 +80,7 @@ impl SimilarNames {
     /// the nodes behind the rejected transitions.
     pub(super) fn find_in(&self, fst: &Fst<OwnedBytes>) -> Vec<Vec<u8>> {
         let mut found = Vec::new();
-        self.walk(fst, (&fst.root(), &self.start()), &mut Vec::new(), &mut found);
+        self.walk(fst, &fst.root(), &self.start(), &mut Vec::new(), &mut found);
         found
     }
 
@@ -88,7 +88,8 @@ impl SimilarNames {
     fn walk(
         &self,
         fst: &Fst<OwnedBytes>,
-        (node, state): (&Node<'_>, &State),
+        node: &Node<'_>,
+        state: &State,
         name: &mut Vec<u8>,
         found: &mut Vec<Vec<u8>>,
     ) {
@@ -100,7 +101,7 @@ impl SimilarNames {
             let next = self.accept(state, transition.inp);
             if next.can_match() {
                 name.push(transition.inp);
-                self.walk(fst, (&fst.node(transition.addr), &next), name, found);
+                self.walk(fst, &fst.node(transition.addr), &next, name, found);
                 name.pop();
             }
         }
