@@ -53,7 +53,9 @@ pub(super) fn module(text: &str) -> Option<&str> {
     let mut module = None;
     // Damage further down does not change the module's name.
     _ = directives(text, |directive| {
-        module = directive.arguments.first().copied().filter(|_| directive.verb == "module");
+        if directive.verb == "module" {
+            module = directive.arguments.first().copied();
+        }
         module.is_none()
     });
     module

@@ -37,7 +37,8 @@ pub(super) fn manifest(
         if !is_wanted && !reference.package.contains('$') {
             continue;
         }
-        let managed = managed.get(&default_package).filter(|_| reference.version.is_none());
+        let managed =
+            if reference.version.is_none() { managed.get(&default_package) } else { None };
         let version = reference.version.as_deref().or(managed.and_then(|managed| managed.default));
         let mut found = BTreeSet::new();
         // Any profile may be active, and change the version or even the package.

@@ -55,9 +55,12 @@ pub(super) fn manifest(
     let project = root.field("name").unwrap_or_default();
     for member in root.within(&SECTIONS) {
         let catalog = member.text().and_then(|text| text.strip_prefix("catalog:"));
-        let listed = catalog
-            .filter(|_| out.wants(&member.key))
-            .and_then(|catalog| pnpm::from_catalog(path, catalog, &member.key, related));
+        let listed = match catalog {
+            Some(catalog) if out.wants(&member.key) => {
+                pnpm::from_catalog(path, catalog, &member.key, related)
+            }
+            _ => None,
+        };
         let requirement = listed.as_deref().or(member.text());
         if let Some(item) = require(&member.key, member.at, requirement, Role::Required, out) {
             let requirement = item.requirement.as_deref().unwrap_or_default();

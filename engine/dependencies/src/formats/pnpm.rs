@@ -145,8 +145,10 @@ fn importers<'n>(root: &'n Node<'n>, out: &mut Listing<'_>) -> HashMap<(&'n str,
             let reference = member.text().or(member.field("version")).unwrap_or_default();
             let version = without_peers(reference);
             let is_alias = !version.contains(':') && version.contains(['@', '/']);
-            let (name, version) =
-                split_key(reference).filter(|_| is_alias).unwrap_or((&member.key, version));
+            let (name, version) = match split_key(reference) {
+                Some(target) if is_alias => target,
+                _ => (&*member.key, version),
+            };
             if out.wants(name) {
                 let specifier =
                     member.field("specifier").or_else(|| specifiers.get(&*member.key)?.text());

@@ -41,10 +41,11 @@ fn requirement(text: &str) -> Option<(&str, Option<&str>)> {
         // A forge names an archive after its branch or tag.
         let is_of_forge =
             ["/archive/", "/get/", "//codeload."].iter().any(|part| text.contains(part));
-        return archive
-            .rsplit_once('-')
-            .filter(|_| !is_of_forge)
-            .map(|parts| (parts.0, Some(parts.1)));
+        if is_of_forge {
+            return None;
+        }
+        let (name, version) = archive.rsplit_once('-')?;
+        return Some((name, Some(version)));
     }
     let range = rest.trim_matches(['(', ')', ' ']);
     let is_range = range.is_empty() || range.starts_with(['<', '>', '=', '!', '~']);
@@ -102,11 +103,13 @@ pub(super) fn requirements(path: &str, text: &str, out: &mut Listing<'_>) -> Res
 /// Reads a list of requirements, or a table of such lists.
 fn lists(text: &str, node: &Node<'_>, role: Role, out: &mut Listing<'_>) -> Result<(), Unread> {
     if let Some(line) = node.text() {
-        match requirement(line).filter(|_| node.key.is_empty()) {
-            Some((name, range)) => _ = out.require(name, node.at, range, role),
-            None if node.key == "include-group"
+        match requirement(line) {
+            Some((name, range)) if node.key.is_empty() => {
+                _ = out.require(name, node.at, range, role)
+            }
+            _ if node.key == "include-group"
                 || !(out.concerns(line) || out.concerns(&node.key)) => {}
-            None => return Err(Unread::invalid_at("requirement", text, node.at)),
+            _ => return Err(Unread::invalid_at("requirement", text, node.at)),
         }
     }
     node.children.iter().try_for_each(|child| lists(text, child, role, out))

@@ -62,13 +62,13 @@ impl Question {
             None => names.push(format!("{ANY_START}{}", self.name)),
         }
         // Other spellings of a group and of a scope.
-        if let Some((owner, name)) = self.name.split_once('/').filter(|_| !self.is_unambiguous()) {
-            names.push(format!("{owner}:{name}"));
-            names.push(format!("@{owner}/{name}"));
-        } else if let Some((group, artifact)) =
-            self.name.rsplit_once('.').filter(|_| !self.is_unambiguous())
-        {
-            names.push(format!("{group}:{artifact}"));
+        if !self.is_unambiguous() {
+            if let Some((owner, name)) = self.name.split_once('/') {
+                names.push(format!("{owner}:{name}"));
+                names.push(format!("@{owner}/{name}"));
+            } else if let Some((group, artifact)) = self.name.rsplit_once('.') {
+                names.push(format!("{group}:{artifact}"));
+            }
         }
         let all = names.iter().map(|name| self.with_name(name));
         all.filter(|text| Self::parse(text).is_ok()).collect()
@@ -85,7 +85,10 @@ fn parent(path: &str) -> Option<&str> {
 fn without_major_version(module: &str) -> &str {
     let start = module.trim_end_matches(|c: char| c.is_ascii_digit());
     let separator = if module.starts_with("gopkg.in/") { ".v" } else { "/v" };
-    start.strip_suffix(separator).filter(|_| start.len() < module.len()).unwrap_or(module)
+    match start.strip_suffix(separator) {
+        Some(path) if start.len() < module.len() => path,
+        _ => module,
+    }
 }
 
 /// Whether a package, its scope or its group ends with `part`.

@@ -80,9 +80,13 @@ pub(super) fn check_name(name: &str, ecosystem: Option<Ecosystem>) -> Result<(),
         format!("seems to end with a version; write it after an `@`, as in `{before}@1.2`")
     } else if after.contains('/') && !has_port || ARCHIVES.iter().any(|end| name.ends_with(end)) {
         "is a file or an address; write NAME or NAME@VERSION, such as `lodash@<4.17.23`".to_owned()
-    } else if let Some(coordinates) = maven_coordinates(name).filter(|_| ecosystem.is_none()) {
+    } else if ecosystem.is_none()
+        && let Some(coordinates) = maven_coordinates(name)
+    {
         format!("is not a package name; for Maven, write `{coordinates}`")
-    } else if let Some((stem, version)) = split_release(name).filter(|_| ecosystem.is_none()) {
+    } else if ecosystem.is_none()
+        && let Some((stem, version)) = split_release(name)
+    {
         format!("seems to end with a version; write it after an `@`, as in `{stem}@{version}`")
     } else if let Some(ecosystem) = ecosystem.filter(|one| !has_form_of(name, *one)) {
         format!("is not the name of a package in {}", ecosystem.name())

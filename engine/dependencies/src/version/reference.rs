@@ -28,8 +28,11 @@ pub(super) fn split_suffix(suffix: &str) -> Option<(&str, &str)> {
     let is_variant = |rest: &&str| rest.is_empty() || rest.starts_with(['-', '_', '+']);
     let word = suffix.strip_prefix(['-', '.']).unwrap_or(suffix);
     let after_pre_release = PRE_RELEASES.iter().find_map(|name| {
-        let rest = word.get(name.len()..).filter(|_| word[..name.len()].eq_ignore_ascii_case(name));
-        Some(rest?.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit())).filter(is_variant)
+        let (start, rest) = word.split_at_checked(name.len())?;
+        if !start.eq_ignore_ascii_case(name) {
+            return None;
+        }
+        Some(rest.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit())).filter(is_variant)
     });
     let variant = after_pre_release.or(Some(suffix).filter(is_variant))?;
     Some(suffix.split_at(suffix.len() - variant.len()))

@@ -93,7 +93,10 @@ fn shared_filters(
     };
     let all_have_text =
         alternatives.iter().all(|items| items.iter().any(|item| item.role == Role::Text));
-    let Some(one) = filtered.first().filter(|_| is_shared && all_have_text) else { return };
+    if !is_shared || !all_have_text {
+        return;
+    }
+    let Some(one) = filtered.first() else { return };
 
     let input = interpreter.input;
     let of_one = written(input, alternatives[*one].iter().filter(is_filter));

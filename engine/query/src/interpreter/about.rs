@@ -154,10 +154,13 @@ impl Interpreter<'_> {
             let error = QueryError::new(ErrorCode::NotSupportedHere, position.clone(), message);
             Err(error.with_rewrite(rewrite))
         };
-        let of_issues = of_issues.first().filter(|_| self.mode.about == WIKI);
+        let of_issues = if self.mode.about == WIKI { of_issues.first() } else { None };
         // Accounts have only text, so no filter on repositories or tickets applies to them.
-        let of_others = of_repositories.first().or(of_tickets.first());
-        let of_others = of_others.filter(|_| self.mode.about.is_of_accounts());
+        let of_others = if self.mode.about.is_of_accounts() {
+            of_repositories.first().or(of_tickets.first())
+        } else {
+            None
+        };
         match (self.mode.about, of_files.first().or(of_issues).or(of_others), of_tickets.first()) {
             (About::Code, _, Some(position)) => refused(
                 position,

@@ -28,7 +28,10 @@ pub(crate) fn qualifier(name: &str, value: &str) -> Option<Qualifier> {
 /// Reads the number of a pull request, as in `12` or `#12`.
 pub(crate) fn number(value: &str) -> Option<u64> {
     let digits = value.strip_prefix('#').unwrap_or(value);
-    digits.parse().ok().filter(|_| !digits.starts_with(['+', '0']))
+    if digits.starts_with(['+', '0']) {
+        return None;
+    }
+    digits.parse().ok()
 }
 
 /// Returns whether a word looks like a term with `pr:`. The word may still be in quotes.
@@ -130,10 +133,12 @@ impl Interpreter<'_> {
     fn refusal(&self, term: &Term, reason: &str) -> QueryError {
         let written = &self.input[term.position.clone()];
         // `repo:a/b@main` loses only its revision.
-        let kept =
-            written.rsplit_once('@').filter(|_| term.name == Name::Known(Qualifier::Repository));
+        let kept = match written.rsplit_once('@') {
+            Some((name, _)) if term.name == Name::Known(Qualifier::Repository) => name,
+            _ => "",
+        };
         self.fault(ErrorCode::NotSupportedHere, term, reason)
-            .with_rewrite(self.replaced(&term.position, kept.map_or("", |(name, _)| name)))
+            .with_rewrite(self.replaced(&term.position, kept))
     }
 }
 

@@ -90,7 +90,10 @@ pub fn is_dated(name: &str) -> bool {
 
 /// Returns the first second after a date that names at least a day. Bare years and months are too common as tag names.
 fn end_of_day(text: &str) -> Option<i64> {
-    end_of(text, 0).filter(|_| text.len() >= DAY_LENGTH && !text.contains(' '))
+    if text.len() < DAY_LENGTH || text.contains(' ') {
+        return None;
+    }
+    end_of(text, 0)
 }
 
 /// Returns the first second after a date.

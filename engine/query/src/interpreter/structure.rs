@@ -87,8 +87,10 @@ pub struct ValueTerm {
 impl ValueTerm {
     /// Returns `None` for other terms.
     pub(crate) fn read(term: &Term) -> Option<Result<Self, QueryError>> {
-        let text = term.value.text.strip_prefix(VALUE_PREFIX);
-        let text = text.filter(|_| term.name == Name::Known(Qualifier::Select))?;
+        if term.name != Name::Known(Qualifier::Select) {
+            return None;
+        }
+        let text = term.value.text.strip_prefix(VALUE_PREFIX)?;
         let (name, equal) = match text.split_once('=') {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (text, None),

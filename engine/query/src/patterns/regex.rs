@@ -175,10 +175,12 @@ fn syntax_of_source(source: &str, case: Case, position: &Range<usize>) -> Result
         Ok(syntax) => return Ok(syntax),
         Err(error) => error,
     };
-    match with_literal_braces(source).filter(|_| is_about_braces(&error)) {
-        Some(escaped) => parse(&escaped).map_err(|error| explain(&error, &escaped, position)),
-        None => Err(explain(&error, source, position)),
+    if is_about_braces(&error)
+        && let Some(escaped) = with_literal_braces(source)
+    {
+        return parse(&escaped).map_err(|error| explain(&error, &escaped, position));
     }
+    Err(explain(&error, source, position))
 }
 
 fn explain(error: &Error, source: &str, position: &Range<usize>) -> QueryError {
@@ -187,16 +189,19 @@ fn explain(error: &Error, source: &str, position: &Range<usize>) -> QueryError {
         Error::Translate(error) => (error.kind().to_string(), Some(error.span())),
         other => (other.to_string(), None),
     };
-    let inner = span.filter(|_| source.len() == position.len()).map(|span| {
-        // An error about a missing token has an empty span, which is extended to the next character.
-        let start = position.start + span.start.offset;
-        let end = position.start + span.end.offset;
-        let next = source[span.start.offset..].chars().next();
-        start..end.max(start + next.map_or(0, char::len_utf8))
-    });
+    let position = match span {
+        Some(span) if source.len() == position.len() => {
+            // An error about a missing token has an empty span, which is extended to the next character.
+            let start = position.start + span.start.offset;
+            let end = position.start + span.end.offset;
+            let next = source[span.start.offset..].chars().next();
+            start..end.max(start + next.map_or(0, char::len_utf8))
+        }
+        _ => position.clone(),
+    };
     QueryError::new(
         ErrorCode::InvalidRegex,
-        inner.unwrap_or_else(|| position.clone()),
+        position,
         format!("invalid regular expression: {message}"),
     )
 }

@@ -268,7 +268,9 @@ impl<'a> Lexer<'a> {
         if let Some(qualifier) = qualifiers::find_with_value(name, word) {
             return (Name::Known(qualifier), value_start);
         }
-        if let Some(field) = Field::named(name).filter(|_| may_be_of_history(self.input)) {
+        if let Some(field) = Field::named(name)
+            && may_be_of_history(self.input)
+        {
             return (Name::Known(Qualifier::Field(field)), value_start);
         }
         if name.eq_ignore_ascii_case("in") && RegionSet::named(word.trim_end_matches(')')).is_some()
@@ -324,8 +326,10 @@ impl<'a> Lexer<'a> {
         })?;
         let end = start + 1 + length;
         // No regular expression begins with a star, but a comment of C does.
-        let comment = self.input[start + 1..end].strip_prefix('*').filter(|_| *name == Name::None);
-        if comment.is_some_and(|text| text.ends_with('*') || text.contains(char::is_whitespace)) {
+        if *name == Name::None
+            && let Some(comment) = self.input[start + 1..end].strip_prefix('*')
+            && (comment.ends_with('*') || comment.contains(char::is_whitespace))
+        {
             return None;
         }
         let revision = match &self.input[end + 1..] {

@@ -52,7 +52,9 @@ pub(crate) fn split(input: &str) -> Parts<'_> {
     while let Some(start) = input[at..].find(|c: char| !c.is_whitespace()).map(|gap| at + gap) {
         let word = input[start..].split(char::is_whitespace).next().unwrap_or_default();
         let Some((mut found, end)) = qualifiers_at(input, start) else {
-            previous = previous.filter(|_| matches!(word, "OR" | "NOT"));
+            if !matches!(word, "OR" | "NOT") {
+                previous = None;
+            }
             parts.words.push(word);
             at = start + word.len();
             continue;
@@ -69,14 +71,14 @@ pub(crate) fn split(input: &str) -> Parts<'_> {
             first = input[..first].trim_end().len() - "NOT".len();
             found.insert(0, Token::Not(first..start));
         }
-        match previous.filter(|_| follows(&parts, "OR", first)) {
-            Some(alternatives) => {
+        match previous {
+            Some(alternatives) if follows(&parts, "OR", first) => {
                 parts.words.pop();
                 parts.tokens.insert(alternatives, Token::Open(start));
                 parts.tokens.push(Token::Or(first..first));
                 found.push(Token::Close(start));
             }
-            None => previous = is_filter.then_some(parts.tokens.len()),
+            _ => previous = is_filter.then_some(parts.tokens.len()),
         }
         parts.tokens.extend(found);
         at = end;

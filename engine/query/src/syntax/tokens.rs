@@ -76,8 +76,12 @@ fn read_term(term: lex::Term, written: &str) -> (TokenKind, Option<Qualifier>, S
 
 /// Reads a word that is still text to the parser, such as `lang:` or `in:co`.
 fn half_typed<'q>(name: &str, value: &'q str) -> Option<(Qualifier, &'q str)> {
+    if value.is_empty()
+        && let Some(qualifier) = Qualifier::named(name)
+    {
+        return Some((qualifier, value));
+    }
     let is_in = name.eq_ignore_ascii_case("in")
         && RegionSet::ALL.names().any(|region| region.starts_with(value));
-    let qualifier = Qualifier::named(name).filter(|_| value.is_empty());
-    Some((qualifier.or(is_in.then_some(Qualifier::In))?, value))
+    is_in.then_some((Qualifier::In, value))
 }

@@ -88,7 +88,8 @@ fn is_literal_key(key: &Node<'_>) -> bool {
 /// after the variable or property that they are assigned to.
 fn function_expression(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let is_argument = node.parent().is_some_and(|parent| parent.kind() == "arguments");
-    visitor.define(Function, node.child_by_field_name(NAME).filter(|_| is_argument), node)
+    let name = if is_argument { node.child_by_field_name(NAME) } else { None };
+    visitor.define(Function, name, node)
 }
 
 pub(super) fn unquoted(name: Node<'_>) -> Node<'_> {
@@ -184,7 +185,8 @@ fn export(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let declaration = node.child_by_field_name("declaration");
     let variables = declaration.into_iter().flat_map(children);
     for variable in variables.filter(|child| child.kind() == "variable_declarator") {
-        if let Some(name) = variable.child_by_field_name(NAME).filter(|_| !visitor.is_local())
+        if let Some(name) = variable.child_by_field_name(NAME)
+            && !visitor.is_local()
             && name.kind() != "identifier"
         {
             destructured(visitor, name, variable);
@@ -215,9 +217,10 @@ fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     if is_exports(visitor, left) {
         return define_named_expression(visitor, right, node);
     }
-    let Some(name) =
-        left.child_by_field_name("property").filter(|_| left.kind() == "member_expression")
-    else {
+    if left.kind() != "member_expression" {
+        return Children::Visit;
+    }
+    let Some(name) = left.child_by_field_name("property") else {
         return Children::Visit;
     };
     let Some(kind) = final_value(node).and_then(kind_of_value) else {

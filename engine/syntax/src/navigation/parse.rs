@@ -98,7 +98,10 @@ fn source(language: Language, content: &[u8]) -> Option<Source<'_>> {
 fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
     let bytes = content.get(range.start as usize..range.end as usize)?;
     let is_name = (1..=super::builder::MAX_NAME_BYTES).contains(&bytes.len());
-    std::str::from_utf8(bytes).ok().filter(|_| is_name)
+    if !is_name {
+        return None;
+    }
+    std::str::from_utf8(bytes).ok()
 }
 
 /// Defines the symbols that the reader has missed, and removes the occurrences that it recorded for their names. In a

@@ -168,9 +168,10 @@ impl Pass<'_> {
             Some(Token::Word(span) | Token::Macro(span)) => Some(span),
             _ => None,
         };
-        let Some(last) = word(0).filter(|_| !self.lexer.rest().starts_with(b":")) else {
+        let Some(last) = word(0) else { return false };
+        if self.lexer.rest().starts_with(b":") {
             return false;
-        };
+        }
         let is_access = |span| matches!(self.of(span), b"public" | b"private" | b"protected");
         match self.statement.count {
             1 if is_access(last) => {}

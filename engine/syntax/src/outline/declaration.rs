@@ -370,8 +370,8 @@ fn pointer_with_convention(content: &[u8], parens: Span) -> Option<Span> {
     let name = Span { start: parens.start + star, ..parens };
     let is_single = !parens.of(content).contains(&b',');
     let word = convention.of(content);
-    argument(content, name, 0)
-        .filter(|_| is_single && (words::is_macro_like(word) || word.starts_with(b"_")))
+    let is_convention = is_single && (words::is_macro_like(word) || word.starts_with(b"_"));
+    if is_convention { argument(content, name, 0) } else { None }
 }
 
 /// Whether the parentheses are a plain `(*name)`. `(*name(int))` declares a function instead.

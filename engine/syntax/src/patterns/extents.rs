@@ -120,7 +120,9 @@ impl<'a> Extents<'a> {
         while self.open.last().is_some_and(|open| !self.goes_on(open, &line, symbols)) {
             self.close(symbols);
         }
-        if let Some((symbol, kind)) = line.symbol.filter(|_| !self.is_in_dollars) {
+        if let Some((symbol, kind)) = line.symbol
+            && !self.is_in_dollars
+        {
             let is_flat = FLAT.contains(&self.language()) && !is_value(kind);
             let is_section = declaration == Some(Position::Section);
             let column = line.column;

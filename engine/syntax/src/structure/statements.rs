@@ -124,7 +124,10 @@ impl Splitter<'_> {
                 }
             }
             b'}' if self.open.opaque_from.is_none() => {
-                let outer = self.outer.pop().filter(|_| self.open.brackets == 0)?;
+                let outer = self.outer.pop()?;
+                if self.open.brackets != 0 {
+                    return None;
+                }
                 self.open = Open { has_anchor: outer.has_anchor || self.open.has_anchor, ..outer };
             }
             b')' | b']' | b'}' => {
@@ -187,7 +190,10 @@ impl Splitter<'_> {
 
     fn close(&mut self, end: usize) {
         let Open { start, is_branch, has_anchor, .. } = std::mem::take(&mut self.open);
-        let Some(start) = start.filter(|_| has_anchor) else { return };
+        if !has_anchor {
+            return;
+        }
+        let Some(start) = start else { return };
         let wrapper = match (self.outer.last_mut(), self.dialect) {
             (Some(outer), _) if is_branch || outer.holds_members => {
                 outer.has_anchor = true;

@@ -123,7 +123,10 @@ fn collect(grammar: &Grammar, node: &PatternNode, is_needed: bool, lists: &mut V
             let is_word = text.bytes().all(is_word);
             let is_sign = text.bytes().all(|byte| byte.is_ascii_punctuation());
             let is_fixed = *is_named || is_needed && kind == text && (is_word || is_sign);
-            if let Some(list) = lists.last_mut().filter(|_| is_fixed && !text.is_empty()) {
+            if is_fixed
+                && !text.is_empty()
+                && let Some(list) = lists.last_mut()
+            {
                 let is_whole_word = is_word && (!is_named || kind.ends_with("identifier"));
                 list.push(Token { text: text.as_bytes().to_vec(), is_whole_word });
                 return;

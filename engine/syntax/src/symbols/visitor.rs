@@ -221,7 +221,7 @@ impl<'a> Visitor<'a> {
                 let outer = self.found.kind(self.container());
                 let is_namespace =
                     matches!(outer, Some(SymbolKind::Namespace | SymbolKind::Module));
-                let container = self.container().filter(|_| is_namespace);
+                let container = if is_namespace { self.container() } else { None };
                 self.add_to(container, SymbolKind::Impl, name.byte_range(), name)
             }
         }

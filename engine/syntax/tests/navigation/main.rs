@@ -73,7 +73,10 @@ fn check(case: &str) {
         if found != expected || first.map(|it| it.name.start) != definition.map(|it| it.start) {
             mistakes.push(format!("{here}: found {found:?}, expected {expected:?}"));
         }
-        for other in marks.iter().filter(|_| mark.is_definition) {
+        if !mark.is_definition {
+            continue;
+        }
+        for other in &marks {
             let references = resolver.references(&target, &other.file);
             let found =
                 references.iter().find(|it| it.name.start == other.start).map(|it| it.confidence);

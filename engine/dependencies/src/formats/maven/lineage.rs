@@ -94,9 +94,10 @@ impl Lineage {
         let references = self.references().take_while(|_| pace.take(1).is_ok());
         for reference in references.filter(|reference| reference.is_managed) {
             let package = self.expand(&reference.package, None, pace);
-            let Some(version) = reference.version.as_deref().filter(|_| wants(&package)) else {
+            let Some(version) = reference.version.as_deref() else { continue };
+            if !wants(&package) {
                 continue;
-            };
+            }
             let versions = managed.entry(package).or_default();
             if !reference.in_profile {
                 versions.default.get_or_insert(version);

@@ -86,7 +86,9 @@ impl Lexer<'_> {
         };
         let mut depth = 1_usize;
         self.nesting += 1;
-        while let Some(&byte) = self.text.get(self.at).filter(|_| depth > 0) {
+        while depth > 0
+            && let Some(&byte) = self.text.get(self.at)
+        {
             // A span such as `$(…)` would end at the first closing bracket.
             if byte == open || byte == close || byte == b'$' {
                 depth = depth + usize::from(byte == open) - usize::from(byte == close);

@@ -149,7 +149,9 @@ impl<'a> Lexer<'a> {
 
     /// Consumes the text up to `end` with the rules of another language.
     fn embed(&mut self, language: &str, end: usize) {
-        if let Some(lexicon) = LEXICONS.by_name.get(language).filter(|_| self.depth < MAX_DEPTH) {
+        if self.depth < MAX_DEPTH
+            && let Some(lexicon) = LEXICONS.by_name.get(language)
+        {
             let inner = Lexer::new(lexicon, &self.text[..end], self.styles);
             Lexer { at: self.at, depth: self.depth + 1, finds_code: self.finds_code, ..inner }
                 .run(end);

@@ -328,7 +328,8 @@ fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 
 fn inner<'t>(declarator: &Node<'t>) -> Option<Node<'t>> {
     let is_wrapper = declarator.kind().ends_with("declarator");
-    declarator.field("declarator").or_else(|| declarator.first()).filter(|_| is_wrapper)
+    let wrapped = declarator.field("declarator").or_else(|| declarator.first());
+    if is_wrapper { wrapped } else { None }
 }
 
 /// Defines the name in one declarator of the declaration `node`.
@@ -360,10 +361,9 @@ fn set_storage(b: &mut Builder<'_>, node: Node<'_>, binding: Option<BindingId>) 
     let storage = b.text(node.part("storage_class_specifier"));
     let is_private = storage == "static" && !b.is_in_type();
     b.change(binding, |it| it.is_private = is_private);
-    b.set_role(
-        binding.filter(|_| storage == "extern" && node.field("body").is_none()),
-        Role::Declaration,
-    );
+    if storage == "extern" && node.field("body").is_none() {
+        b.set_role(binding, Role::Declaration);
+    }
 }
 
 fn define_function(
@@ -394,7 +394,9 @@ fn define_function(
             b.name(own.filter(|it| it.is("identifier")), TYPE);
         } else if own.is_some_and(|it| it.kind().ends_with("identifier")) {
             let binding = b.define(own, Some(Function), VALUE, value);
-            b.set_role(binding.filter(|_| node.field("body").is_none()), Role::Declaration);
+            if node.field("body").is_none() {
+                b.set_role(binding, Role::Declaration);
+            }
             set_storage(b, node, binding);
         }
     });

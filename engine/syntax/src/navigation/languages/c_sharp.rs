@@ -267,7 +267,9 @@ fn method(b: &mut Builder<'_>, node: Node<'_>) {
     let binding =
         b.define(own, Some(kind), if explicit.is_some() { EXPLICIT } else { space }, value);
     let is_prototype = has_modifier(b, node, "partial") && node.field("body").is_none();
-    b.set_role(binding.filter(|_| is_prototype), Role::Declaration);
+    if is_prototype {
+        b.set_role(binding, Role::Declaration);
+    }
     let receiver = b.file.signature(value).and_then(|it| it.receiver);
     b.change(binding, |it| it.receiver = receiver);
     b.current().is_mixin |= receiver.is_some();
@@ -286,11 +288,13 @@ fn constructor(b: &mut Builder<'_>, node: Node<'_>) {
 fn recursive_pattern(b: &mut Builder<'_>, node: Node<'_>) {
     let declared = read_type(b, node.field("type"));
     for part in node.part("property_pattern_clause").parts() {
-        let path = std::iter::successors(part.first().filter(|_| part.has_token(":")), |it| {
-            it.field("expression")
-        });
-        let path: Vec<_> = path.map(|it| it.field("name").unwrap_or(it)).collect();
-        path.into_iter().rfold(declared, |of, it| b.member(of, it, VALUE));
+        if let Some(first) = part.first()
+            && part.has_token(":")
+        {
+            let path = std::iter::successors(Some(first), |it| it.field("expression"));
+            let path: Vec<_> = path.map(|it| it.field("name").unwrap_or(it)).collect();
+            path.into_iter().rfold(declared, |of, it| b.member(of, it, VALUE));
+        }
         b.read(part.parts().last());
     }
     b.read(node.part("positional_pattern_clause"));
@@ -449,7 +453,11 @@ fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             b.variable(parameter.field("name").unwrap_or(parameter), space, value, 0);
             b.read_each(parameter.parts().filter(|it| it.is("attribute_list")));
             let is_optional = parameter.has_token("=");
-            b.read(parameter.parts().last().filter(|_| is_optional));
+            if let Some(default) = parameter.parts().last()
+                && is_optional
+            {
+                b.read(default);
+            }
             b.signature(|it| it.optional += usize::from(is_optional));
         }
         b.signature(|it| it.is_variadic = list.has_token("params"));
@@ -513,6 +521,8 @@ fn attribute(b: &mut Builder<'_>, node: Node<'_>) {
         if pair.has_token("=") {
             b.member(class, own, VALUE);
         }
-        b.argument((class, index), own.filter(|_| pair.has_token(":")), value);
+        let is_named = own.is_some() && pair.has_token(":");
+        let name = if is_named { own } else { None };
+        b.argument((class, index), name, value);
     }
 }

@@ -128,7 +128,7 @@ fn undeclared_member(
     let named = Paths::FolderSuffix(last_component(import).to_owned());
     let top = Paths::Folder(String::new());
     for (paths, everywhere) in [(&named, false), (&top, false), (&top, true), (&named, true)] {
-        let mentions = Some(package_name(import)).filter(|_| everywhere);
+        let mentions = if everywhere { Some(package_name(import)) } else { None };
         let wanted = Wanted { everywhere, mentions, ..Wanted::defining(query.name, paths) };
         let meaning = resolver.in_files(from, wanted, query, fits);
         if meaning.is_found() {
@@ -390,10 +390,14 @@ fn type_spec(b: &mut Builder<'_>, node: Node<'_>) {
     }
     let head = |b: &mut Builder<'_>| {
         type_parameters(b, node);
-        b.read_each(underlying.into_iter().filter(|_| kind == Type))
+        if kind == Type { b.read_each(underlying.into_iter()) } else { Vec::new() }
     };
     b.define_type(name, (kind, ANY), head, |b| {
-        underlying.into_iter().filter(|_| kind != Type).for_each(|it| members(b, it))
+        if kind != Type
+            && let Some(underlying) = underlying
+        {
+            members(b, underlying);
+        }
     });
 }
 

@@ -36,7 +36,7 @@ pub(super) fn package_member(
     let own = resolver.in_namespace(from, package, query, false);
     let meaning = resolver.or_else(own, query, |it| {
         let clause = format!("package {package}");
-        let mentions = Some(&*clause).filter(|_| !package.is_empty());
+        let mentions = if package.is_empty() { None } else { Some(clause.as_str()) };
         let wanted =
             Wanted { everywhere: true, mentions, ..Wanted::defining(query.name, &Paths::Any) };
         let mut files = it.search(from, wanted);
@@ -192,10 +192,10 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
             for part in node.field("arguments").parts() {
                 if part.is("element_value_pair") {
                     b.member(class, part.field("key"), Space::CALL);
+                    b.read(part.field("value").unwrap_or(part));
+                } else {
+                    b.read(part);
                 }
-                b.read(
-                    part.field("value").filter(|_| part.is("element_value_pair")).or(Some(part)),
-                );
             }
         }
         "labeled_statement" => b.read_rest(node, &[node.first()]),

@@ -259,11 +259,12 @@ fn string(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     for part in node.parts() {
         let text = b.text(part);
         let word = text.split(|it: char| !it.is_alphanumeric() && it != '_').next();
-        let is_name =
-            |word: &&str| *word != "this" && word.starts_with(|it: char| !it.is_numeric());
-        match word.filter(is_name).filter(|_| follows_dollar) {
-            Some(word) => b.name_at(word, part.start_byte() as u32, VALUE),
-            None => b.read(part),
+        let is_name = |word: &str| word != "this" && word.starts_with(|it: char| !it.is_numeric());
+        match word {
+            Some(word) if follows_dollar && is_name(word) => {
+                b.name_at(word, part.start_byte() as u32, VALUE)
+            }
+            _ => b.read(part),
         };
         follows_dollar = text == "$";
     }
@@ -352,7 +353,10 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
 fn class_parameter(b: &mut Builder<'_>, node: Node<'_>, class: ScopeId) {
     b.read(node.part("modifiers"));
     let declared = b.read(node.parts().find(is_type));
-    b.read_as(node.parts().last().filter(|_| node.has_token("=")), declared);
+    let last = node.parts().last();
+    let has_default = last.is_some() && node.has_token("=");
+    let default = if has_default { last } else { None };
+    b.read_as(default, declared);
     b.parameter(declared, UNKNOWN);
     let own = node.part("identifier");
     let space = VALUE | Space::CALL;
@@ -499,7 +503,9 @@ fn this(b: &mut Builder<'_>, label: Option<Node<'_>>) -> ExprId {
 fn arguments(b: &mut Builder<'_>, callee: ExprId, list: Option<Node<'_>>) -> Vec<ExprId> {
     let mut values = Vec::new();
     for (index, argument) in list.parts().enumerate() {
-        let name = argument.first().filter(|_| argument.has_token("="));
+        let first = argument.first();
+        let is_named = first.is_some() && argument.has_token("=");
+        let name = if is_named { first } else { None };
         values.push(b.argument((callee, index), name, argument.parts().last()));
     }
     values
@@ -512,7 +518,7 @@ fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
     let node = outer.first().filter(|it| is_trailing && it.is("call_expression")).unwrap_or(outer);
     // The grammar reads `!f(a)` as a call of `!f`.
     let operands = std::iter::successors(node.first(), |it| {
-        it.field("argument").filter(|_| it.is("unary_expression"))
+        if it.is("unary_expression") { it.field("argument") } else { None }
     });
     let Some(function) = operands.last() else { return UNKNOWN };
     let mut callee = match function.kind() {
@@ -529,11 +535,21 @@ fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
         callee = b.apply(callee, &types);
     }
     // A named argument of `copy` may also be a property of the copied value.
-    let owner = b.or(callee, of.filter(|_| own == "copy").unwrap_or(UNKNOWN));
+    let owner = match of {
+        Some(copied) if own == "copy" => b.or(callee, copied),
+        _ => callee,
+    };
     let mut values = arguments(b, owner, node.part("value_arguments"));
     b.count_arguments(callee, values.len() + usize::from(lambda.is_some()));
-    b.read(node.part("annotated_lambda").filter(|_| node != outer));
-    let mut standard = of.filter(|_| matches!(own, "also" | "apply" | "copy")).unwrap_or(UNKNOWN);
+    if let Some(inner_lambda) = node.part("annotated_lambda")
+        && node != outer
+    {
+        b.read(inner_lambda);
+    }
+    let mut standard = match own {
+        "also" | "apply" | "copy" => of.unwrap_or(UNKNOWN),
+        _ => UNKNOWN,
+    };
     if lambda.is_some() {
         let subject = match own {
             "with" => values.first().copied(),

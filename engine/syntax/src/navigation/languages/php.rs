@@ -238,9 +238,14 @@ fn assign(b: &mut Builder<'_>, target: Option<Node<'_>>, value: ExprId) {
         _ => {
             b.read(node);
             // A property without a declared type gets the type of its first value.
-            let class = b.enclosing_type().filter(|_| b.text(node.field("object")) == "$this");
-            let property = class.and_then(|class| b.declared_in(class, b.text(node.field("name"))));
-            b.change(property, |it| it.value = if it.value == UNKNOWN { value } else { it.value });
+            if let Some(class) = b.enclosing_type()
+                && b.text(node.field("object")) == "$this"
+            {
+                let property = b.declared_in(class, b.text(node.field("name")));
+                b.change(property, |it| {
+                    it.value = if it.value == UNKNOWN { value } else { it.value }
+                });
+            }
         }
     });
 }

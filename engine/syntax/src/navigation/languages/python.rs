@@ -51,7 +51,10 @@ fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<Fil
         let is_near = id.root == resolver.id(from).root
             && (name.contains('.') || id.path.ends_with(PACKAGE_FILE) || own.starts_with(top));
         let is_usual = SOURCE_FOLDERS.contains(&last_component(top));
-        let file = resolver.load(Some(id).filter(|_| is_usual || is_near)?)?;
+        if !is_usual && !is_near {
+            return None;
+        }
+        let file = resolver.load(id)?;
         // Reject a module inside a package: importing it would need the package's name.
         resolver.first_of(file, vec![join(top, PACKAGE_FILE)]).is_none().then_some(file)
     };
@@ -218,12 +221,10 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
         }
         "return_statement" => _ = b.read_result(node.first()),
         "global_statement" | "nonlocal_statement" => {
-            let outer = b
-                .file
-                .scope(b.scope)
-                .parent
-                .filter(|_| node.is("nonlocal_statement"))
-                .unwrap_or(ROOT);
+            let outer = match b.file.scope(b.scope).parent {
+                Some(parent) if node.is("nonlocal_statement") => parent,
+                _ => ROOT,
+            };
             for name in node.parts() {
                 let value = b.within(outer, |b| b.name(name, ANY));
                 b.alias(b.text(name), value);
@@ -427,10 +428,15 @@ fn function(b: &mut Builder<'_>, node: Node<'_>, mut receiver: Option<ExprId>) -
             let (declared, default) = b.within(outer, |b| {
                 (annotation(b, parameter.field("type")), b.read_field(parameter, "value"))
             });
-            let inner = parameter
-                .field("name")
-                .or_else(|| parameter.first().filter(|_| parameter.is("typed_parameter")))
-                .unwrap_or(parameter);
+            let inner = if let Some(name) = parameter.field("name") {
+                name
+            } else if let Some(first) = parameter.first()
+                && parameter.is("typed_parameter")
+            {
+                first
+            } else {
+                parameter
+            };
             if inner.kind().ends_with("splat_pattern") {
                 b.signature(|it| it.is_variadic = true);
                 let value = if inner.is("list_splat_pattern") {

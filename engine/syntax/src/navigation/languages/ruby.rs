@@ -78,18 +78,17 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 fn body(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     for parameter in node.field("parameters").parts() {
         b.read_field(parameter, "value");
-        let names = parameter.parts().filter(|_| parameter.is("destructured_parameter"));
-        for name in names
-            .chain([parameter.field("name").unwrap_or(parameter)])
-            .filter(|it| it.is("identifier"))
-        {
-            let is_keyword = parameter.is("keyword_parameter");
-            b.variable(
-                name,
-                if is_keyword { VARIABLE | Space::KEYWORD } else { VARIABLE },
-                UNKNOWN,
-                0,
-            );
+        let is_keyword = parameter.is("keyword_parameter");
+        let space = if is_keyword { VARIABLE | Space::KEYWORD } else { VARIABLE };
+        let parts = parameter.parts();
+        if parameter.is("destructured_parameter") {
+            for name in parts.filter(|it| it.is("identifier")) {
+                b.variable(name, space, UNKNOWN, 0);
+            }
+        }
+        let name = parameter.field("name").unwrap_or(parameter);
+        if name.is("identifier") {
+            b.variable(name, space, UNKNOWN, 0);
         }
     }
     b.read_parts(node.field("body"))
@@ -226,14 +225,17 @@ fn symbol<'a>(b: &Builder<'a>, node: Option<Node<'_>>) -> Option<(&'a str, u32)>
 fn define_symbol(b: &mut Builder<'_>, node: Option<Node<'_>>, kind: SymbolKind, value: ExprId) {
     // In a call, a name without a colon is a variable.
     let is_literal = node.is("simple_symbol") || kind == Method;
-    if let Some((name, start)) = symbol(b, node).filter(|_| is_literal) {
+    if is_literal && let Some((name, start)) = symbol(b, node) {
         let binding = b.bind(name, Some(start), value);
         b.change(Some(binding), |it| (it.kind, it.space) = (Some(kind), METHOD));
     }
 }
 
 fn alias(b: &mut Builder<'_>, new: Option<Node<'_>>, old: Option<Node<'_>>) {
-    let Some((name, start)) = symbol(b, old).filter(|_| !b.is_local()) else { return };
+    if b.is_local() {
+        return;
+    }
+    let Some((name, start)) = symbol(b, old) else { return };
     let expr = b.name_at(name, start, METHOD);
     define_symbol(b, new, Method, expr);
 }

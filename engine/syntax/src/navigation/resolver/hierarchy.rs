@@ -89,7 +89,10 @@ impl Resolver<'_> {
     pub fn indirect_references(&mut self, target: &Target, file: &FileId) -> Vec<Range<u32>> {
         let mut meant: Vec<Place> = target.meant.iter().filter_map(|it| self.reopen(it)).collect();
         meant.retain(|&place| self.owner(place).is_some());
-        let Some(file) = self.open(file).filter(|_| !meant.is_empty()) else { return Vec::new() };
+        let Some(file) = self.open(file) else { return Vec::new() };
+        if meant.is_empty() {
+            return Vec::new();
+        }
         let parsed = self.parsed(file);
         let name = parsed.name_id(&target.name);
         let mut ranges = Vec::new();
@@ -152,7 +155,9 @@ impl Resolver<'_> {
     fn lineage(&mut self, start: Type) -> Vec<Type> {
         let mut all = vec![start];
         let mut done = 0;
-        while let Some(&(file, scope)) = all.get(done).filter(|_| done < MAX_BASES) {
+        while done < MAX_BASES
+            && let Some(&(file, scope)) = all.get(done)
+        {
             let parsed = self.parsed(file);
             for base in bases(&parsed, scope) {
                 for supertype in self.types(file, base).0 {
@@ -169,8 +174,10 @@ impl Resolver<'_> {
     fn type_name(&self, (file, scope): Type) -> Option<&str> {
         let parsed = &self.loaded[file].parsed;
         let scope = parsed.scope(scope);
-        let name = scope.name.filter(|_| scope.kind == ScopeKind::Type)?;
-        Some(parsed.name(name)).filter(|name| !name.is_empty())
+        if scope.kind != ScopeKind::Type {
+            return None;
+        }
+        Some(parsed.name(scope.name?)).filter(|name| !name.is_empty())
     }
 
     /// A partial or reopened class has several scopes. In a language without a reader, only the name is known.

@@ -312,7 +312,9 @@ impl Resolver<'_> {
         let mut unfitting = Meaning::Absent;
         for id in parsed.enclosing(start) {
             let scope = parsed.scope(id);
-            lambdas.extend(scope.lambda_type.filter(|_| query.space != Space::TYPE));
+            if query.space != Space::TYPE {
+                lambdas.extend(scope.lambda_type);
+            }
             // The members of a lambda's receiver come after all local names.
             if scope.kind != ScopeKind::Block {
                 for lambda in lambdas.drain(..) {
@@ -325,7 +327,10 @@ impl Resolver<'_> {
                 }
             }
             // Inherited constants come after those of the enclosing types, and before those of the top level.
-            if let Some(class) = innermost.filter(|_| id == ROOT && query.space == Space::TYPE) {
+            if let Some(class) = innermost
+                && id == ROOT
+                && query.space == Space::TYPE
+            {
                 let inherited = self.member(&generic_object(file, &parsed, class), query);
                 if inherited.is_found() {
                     return inherited;

@@ -202,7 +202,9 @@ impl Resolver<'_> {
         };
         let meaning = self.meaning(file, name, None);
         let mut places: Vec<_> = meaning.hits().iter().map(|hit| hit.place).collect();
-        if let Some(arguments) = arguments.filter(|_| places.len() > 1) {
+        if let Some(arguments) = arguments
+            && places.len() > 1
+        {
             let is_const = self.has_const_receiver(file, name);
             self.sort_by_cost((file, arguments), is_const, &mut places);
         }

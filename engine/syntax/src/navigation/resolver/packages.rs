@@ -112,8 +112,10 @@ impl Resolver<'_> {
             let binding = self.binding(place)?;
             let scope =
                 Some(parsed.scope(binding.scope)).filter(|it| it.kind != ScopeKind::Block)?;
-            let overload = parsed.signature(binding.value).filter(|_| parsed.rules.has_overloads);
-            let parameters = overload.map_or(0, |it| it.parameters.len());
+            let parameters = match parsed.signature(binding.value) {
+                Some(overload) if parsed.rules.has_overloads => overload.parameters.len(),
+                _ => 0,
+            };
             let names = (parsed.name(binding.name), scope.name.map(|it| parsed.name(it)));
             Some((parsed.rules.extensions, names, binding.kind, parameters))
         };

@@ -119,7 +119,7 @@ impl Statement {
             _ => false,
         };
         let is_head = self.has_type && !self.has_value && !self.has_parens;
-        self.leading.filter(|_| is_head && follows_type)
+        if is_head && follows_type { self.leading } else { None }
     }
 
     /// Returns the token at this distance from the last one.

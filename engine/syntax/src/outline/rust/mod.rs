@@ -255,7 +255,9 @@ impl Pass<'_> {
         while let Some(next) = self.lexer.next() {
             match next {
                 Lexed::Byte(b'{', at) => {
-                    if let Some(name) = name.filter(|_| self.of(word) == b"struct") {
+                    if let Some(name) = name
+                        && self.of(word) == b"struct"
+                    {
                         self.put(word.start, b"trait ");
                         self.structs.push(name.start);
                     }

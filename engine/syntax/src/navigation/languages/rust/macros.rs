@@ -74,7 +74,7 @@ fn tokens(b: &mut Builder<'_>, tree: Node<'_>, literal: Option<ExprId>) -> ExprI
                         Expr::Name { .. } | Expr::Member { .. } | Expr::Object(_)
                     )
                 };
-                let literal = current.filter(is_named).filter(|_| kind(index) == "{");
+                let literal = if kind(index) == "{" { current.filter(is_named) } else { None };
                 let inner = b.nested(|b| tokens(b, token, literal));
                 Some(match (current, kind(index), receiver.take()) {
                     (Some(callee), "(", method) => {

@@ -348,7 +348,9 @@ fn generics(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
         let default = b.read(parameter.field("default_type").or_else(|| parameter.field("type")));
         let bound = b.or(bound, default);
         let binding = b.type_parameter(parameter.field("name"), bound);
-        b.change(binding.filter(|_| parameter.is("const_parameter")), |it| it.space = TYPE | VALUE);
+        if parameter.is("const_parameter") {
+            b.change(binding, |it| it.space = TYPE | VALUE);
+        }
     }
     for predicate in node.part("where_clause").parts() {
         b.read_field(predicate, "left");

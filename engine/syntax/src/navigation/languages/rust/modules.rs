@@ -29,7 +29,8 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
     let files_of = |module: &str| [format!("{module}.rs"), join(module, "mod.rs")];
     let roots_in = |folder| CRATE_ROOTS.map(|name| join(folder, name));
     if module == "crate" {
-        let roots = ancestors(&path).flat_map(roots_in).filter(|_| !is_root).collect();
+        let roots =
+            if is_root { Vec::new() } else { ancestors(&path).flat_map(roots_in).collect() };
         return resolver.first_of(from, roots).or(Some(from));
     }
     if module.starts_with("super") && module.split('/').all(|part| part == "super") {
@@ -93,7 +94,10 @@ fn declared_in_macro(resolver: &mut Resolver<'_>, root: FileNo, query: Query<'_>
             .collect()
     };
     let may_be_item = query.space.meets(TYPE) && !STANDARD.contains(&name);
-    let Some(last) = unread(name).pop().filter(|_| may_be_item) else { return Meaning::Absent };
+    if !may_be_item {
+        return Meaning::Absent;
+    }
+    let Some(last) = unread(name).pop() else { return Meaning::Absent };
     if name.starts_with(char::is_uppercase) {
         let files = resolver.search(root, Wanted::defining(name, &Paths::Any));
         let traits = files.iter().flat_map(|&file| {

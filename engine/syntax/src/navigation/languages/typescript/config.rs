@@ -89,7 +89,9 @@ fn named(resolver: &mut Resolver<'_>, from: FileNo, path: &str) -> Option<FileNo
 fn chain(resolver: &mut Resolver<'_>, first: FileNo) -> Vec<FileNo> {
     let mut chain = Vec::new();
     let mut pending = vec![first];
-    while let Some(file) = pending.pop().filter(|_| chain.len() < MAX_CONFIGS) {
+    while chain.len() < MAX_CONFIGS
+        && let Some(file) = pending.pop()
+    {
         if chain.contains(&file) {
             continue;
         }

@@ -186,7 +186,10 @@ fn this_of_class(b: &mut Builder<'_>) -> ExprId {
 
 /// Returns the type of `this[KEY]`, if the class declares the member `[KEY]`.
 fn computed_member(b: &Builder<'_>, node: Node<'_>) -> Option<ExprId> {
-    let class = b.enclosing_type().filter(|_| node.field("object").is("this"))?;
+    let class = b.enclosing_type()?;
+    if !node.field("object").is("this") {
+        return None;
+    }
     let member = b.declared_in(class, &format!("[{}]", b.text(node.field("index"))))?;
     Some(b.file.binding(member).value)
 }
@@ -378,14 +381,14 @@ fn parameter(b: &mut Builder<'_>, node: Node<'_>, expected: ExprId) {
     };
     let value = if pattern.is("this") { declared } else { b.parameter(declared, expected) };
     let is_field = node.part("accessibility_modifier").is_some() || node.has_token("readonly");
-    match b.enclosing_type().filter(|_| is_field) {
-        Some(class) => {
+    match b.enclosing_type() {
+        Some(class) if is_field => {
             b.within(class, |b| b.variable(pattern, VALUE, value, 0));
             let this = b.this();
             let field = b.select(this, b.text(pattern), VALUE);
             b.alias(b.text(pattern), field);
         }
-        None => bind(b, pattern, value),
+        _ => bind(b, pattern, value),
     }
 }
 
