@@ -264,7 +264,7 @@ fn nested(mut clauses: Vec<(u32, Vec<String>)>) -> Vec<(u32, Vec<String>)> {
 mod tests {
     use super::*;
 
-    fn holds(language: &str, (path, text): (&str, &str), wanted: &str) -> bool {
+    fn holds(language: &str, path: &str, text: &str, wanted: &str) -> bool {
         let language = Language::from_name(language);
         assert!(language.is_some());
         let packages = Packages::of(language, text.as_bytes(), path, "acme/big-tools");
@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn clauses_name_the_package() {
         let licence = "/*\n package of.license;\n */\n// package no;\n/* x */ package com.acme;\n";
-        for (language, file, right, wrong) in [
+        for (language, (path, text), right, wrong) in [
             ("Java", ("A.java", licence), "com.acme", "of.license"),
             ("Java", ("A.java", licence), "acme", "org.acme"),
             ("Kotlin", ("x/ledger.kt", "package com.`in`\n"), "com.in", "com"),
@@ -302,10 +302,10 @@ mod tests {
             ("Scala", ("a.scala", "package a.b\npackage c\n"), "a.b.c", "a.b"),
             ("Perl", ("a.pm", "use strict;\npackage Acme::Net;\n"), "Acme::Net", "Net::Acme"),
         ] {
-            assert!(holds(language, file, &format!("{right}.Outer")), "{language} {right}");
-            assert!(!holds(language, file, &format!("{wrong}.Outer")), "{language} {wrong}");
-            assert!(holds(language, file, "Outer"), "{language}");
-            assert!(!holds(language, file, "Other"), "{language}");
+            assert!(holds(language, path, text, &format!("{right}.Outer")), "{language} {right}");
+            assert!(!holds(language, path, text, &format!("{wrong}.Outer")), "{language} {wrong}");
+            assert!(holds(language, path, text, "Outer"), "{language}");
+            assert!(!holds(language, path, text, "Other"), "{language}");
         }
     }
 
@@ -320,9 +320,9 @@ mod tests {
             ("Swift", "Sources/Net/a/b.swift", "Net", "a"),
             ("Haskell", "src/Data/Map.hs", "Data.Map", "Data"),
         ] {
-            assert!(holds(language, (path, ""), &format!("{right}.Outer")), "{path} {right}");
-            assert!(!holds(language, (path, ""), &format!("{wrong}.Outer")), "{path} {wrong}");
+            assert!(holds(language, path, "", &format!("{right}.Outer")), "{path} {right}");
+            assert!(!holds(language, path, "", &format!("{wrong}.Outer")), "{path} {wrong}");
         }
-        assert!(!holds("JavaScript", ("a/b.js", "package b;"), "b.Outer"));
+        assert!(!holds("JavaScript", "a/b.js", "package b;", "b.Outer"));
     }
 }

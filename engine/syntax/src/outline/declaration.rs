@@ -199,7 +199,7 @@ pub(super) fn write(context: &Context<'_>, tokens: &[Token], tail: Tail, output:
         return;
     }
     if let Some((name, arguments)) = call(content, tokens) {
-        macro_use(context, tokens, (name, arguments), tail, output);
+        macro_use(context, tokens, name, arguments, tail, output);
         return;
     }
     let is_declaration = matches!(tail, Tail::Semicolon(_)) && !context.is_typedef;
@@ -238,7 +238,8 @@ fn finish(tail: Tail, output: &mut Output) {
 fn macro_use(
     context: &Context<'_>,
     tokens: &[Token],
-    (name, parens): (Span, Span),
+    name: Span,
+    parens: Span,
     tail: Tail,
     output: &mut Output,
 ) {

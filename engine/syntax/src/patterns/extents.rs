@@ -103,7 +103,8 @@ impl<'a> Extents<'a> {
     /// Reads the line at the offset `start`, which has declared the symbols at the indexes `new`.
     pub(super) fn read(
         &mut self,
-        (start, whole): (usize, &[u8]),
+        start: usize,
+        whole: &[u8],
         declaration: Option<Position>,
         new: Range<usize>,
         symbols: &mut [Symbol],

@@ -245,7 +245,7 @@ impl Patterns {
             let known = collector.found.symbols.len();
             let declaration = self.read(start, line, &mut collector);
             let symbols = &mut collector.found.symbols;
-            extents.read((start, line), declaration, known..symbols.len(), symbols);
+            extents.read(start, line, declaration, known..symbols.len(), symbols);
         }
         extents.finish(&mut collector.found.symbols);
         collector.found

@@ -78,7 +78,8 @@ impl Builder<'_> {
     pub(crate) fn access(
         &mut self,
         node: Node<'_>,
-        (object, member): (&str, &str),
+        object: &str,
+        member: &str,
         space: Space,
     ) -> ExprId {
         let of = self.read_field(node, object);
@@ -185,7 +186,8 @@ impl Builder<'_> {
     /// position says nothing.
     pub(crate) fn argument(
         &mut self,
-        (callee, index): (ExprId, usize),
+        callee: ExprId,
+        index: usize,
         name: Option<Node<'_>>,
         value: Option<Node<'_>>,
     ) -> ExprId {
@@ -202,7 +204,7 @@ impl Builder<'_> {
         let mut values = Vec::new();
         for (index, argument) in list.parts().enumerate() {
             let value = argument.parts().last();
-            values.push(self.argument((callee, index), argument.field("name"), value));
+            values.push(self.argument(callee, index, argument.field("name"), value));
         }
         self.called(callee, &values)
     }

@@ -315,11 +315,12 @@ impl<'a> Builder<'a> {
     pub(crate) fn define_type<'t>(
         &mut self,
         name: impl MaybeNode<'t>,
-        (kind, space): (SymbolKind, Space),
+        kind: SymbolKind,
+        space: Space,
         head: impl FnOnce(&mut Self) -> Vec<ExprId>,
         body: impl FnOnce(&mut Self),
     ) -> ExprId {
-        self.define_generic(name, (kind, space), |builder| {
+        self.define_generic(name, kind, space, |builder| {
             let bases = head(builder);
             builder.object(bases, |builder| {
                 builder.name_scope(builder.text(name));
@@ -332,7 +333,8 @@ impl<'a> Builder<'a> {
     pub(crate) fn define_generic<'t>(
         &mut self,
         name: impl MaybeNode<'t>,
-        (kind, space): (SymbolKind, Space),
+        kind: SymbolKind,
+        space: Space,
         read: impl FnOnce(&mut Self) -> ExprId,
     ) -> ExprId {
         let binding = self.define(name, Some(kind), space, UNKNOWN);

@@ -183,7 +183,7 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
             b.read_field(node, "body");
         }),
         "alias_declaration" => {
-            _ = b.define_generic(node.field("name"), (Type, TYPE), |b| {
+            _ = b.define_generic(node.field("name"), Type, TYPE, |b| {
                 template_parameters(b, node);
                 b.read_field(node, "type")
             })
@@ -321,7 +321,7 @@ fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         template_parameters(b, node);
         b.read_each(node.part("base_class_clause").parts().filter(|it| !it.is("access_specifier")))
     };
-    b.define_type(own, (kind, space), head, |b| {
+    b.define_type(own, kind, space, head, |b| {
         b.read_parts(body);
     })
 }
@@ -339,7 +339,7 @@ fn declare(b: &mut Builder<'_>, node: Node<'_>, declarator: Node<'_>, declared: 
     let signature = layers.iter().rev().find(|it| it.is("function_declarator")).copied();
     b.read_each(layers.iter().filter_map(|it| it.field("size")));
     if signature.is_some() && signature.field("declarator") == own && !node.is("type_definition") {
-        return define_function(b, node, (own, signature), declared);
+        return define_function(b, node, own, signature, declared);
     }
     let initial = b.read_initial(declarator.field("value"), declared);
     let value = if signature.is_some() { function(b, signature, declared, None) } else { initial };
@@ -369,7 +369,8 @@ fn set_storage(b: &mut Builder<'_>, node: Node<'_>, binding: Option<BindingId>) 
 fn define_function(
     b: &mut Builder<'_>,
     node: Node<'_>,
-    (own, signature): (Option<Node<'_>>, Option<Node<'_>>),
+    own: Option<Node<'_>>,
+    signature: Option<Node<'_>>,
     result: ExprId,
 ) {
     b.within(b.scope, |b| {

@@ -405,7 +405,7 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
             .map(|it| read_type(b, Some(it)))
             .collect()
     };
-    b.define_type(node.field("name"), (kind, TYPE), head, |b| {
+    b.define_type(node.field("name"), kind, TYPE, head, |b| {
         if has_modifier(b, node, "partial") {
             b.share(b.text(node.field("name")));
         }
@@ -523,6 +523,6 @@ fn attribute(b: &mut Builder<'_>, node: Node<'_>) {
         }
         let is_named = own.is_some() && pair.has_token(":");
         let name = if is_named { own } else { None };
-        b.argument((class, index), name, value);
+        b.argument(class, index, name, value);
     }
 }

@@ -163,8 +163,8 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "identifier" | "type_identifier" | "package_identifier" if b.text(node) != "_" => {
             b.name(node, ANY)
         }
-        "selector_expression" => b.access(node, ("operand", "field"), ANY),
-        "qualified_type" => b.access(node, ("package", "name"), ANY),
+        "selector_expression" => b.access(node, "operand", "field", ANY),
+        "qualified_type" => b.access(node, "package", "name", ANY),
         "call_expression" => call(b, node),
         "interpreted_string_literal" | "raw_string_literal" | "int_literal" => EXTERNAL,
         "pointer_type"
@@ -382,7 +382,7 @@ fn type_spec(b: &mut Builder<'_>, node: Node<'_>) {
         _ => Type,
     };
     if node.is("type_alias") {
-        b.define_generic(name, (kind, ANY), |b| {
+        b.define_generic(name, kind, ANY, |b| {
             type_parameters(b, node);
             b.read(underlying)
         });
@@ -392,7 +392,7 @@ fn type_spec(b: &mut Builder<'_>, node: Node<'_>) {
         type_parameters(b, node);
         if kind == Type { b.read_each(underlying.into_iter()) } else { Vec::new() }
     };
-    b.define_type(name, (kind, ANY), head, |b| {
+    b.define_type(name, kind, ANY, head, |b| {
         if kind != Type
             && let Some(underlying) = underlying
         {

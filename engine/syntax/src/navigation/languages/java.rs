@@ -40,9 +40,9 @@ pub(super) fn package_member(
         let wanted =
             Wanted { everywhere: true, mentions, ..Wanted::defining(query.name, &Paths::Any) };
         let mut files = it.search(from, wanted);
-        files.retain(|&file| it.shared_in(from, &[file], (package, false), query).is_found());
+        files.retain(|&file| it.shared_in(from, &[file], package, false, query).is_found());
         let is_sure = it.choose(from, Ecosystem::Maven, package, &mut files);
-        it.shared_in(from, &files, (package, false), query).sure_if(is_sure)
+        it.shared_in(from, &files, package, false, query).sure_if(is_sure)
     });
     meaning.found_or(|| Meaning::External)
 }
@@ -67,7 +67,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "decimal_floating_point_literal" => b.primitive("double"),
         "true" | "false" => b.primitive("boolean"),
         "field_access" if node.field("field").is("this") => b.read_field(node, "object"),
-        "field_access" => b.access(node, ("object", "field"), VALUE | TYPE),
+        "field_access" => b.access(node, "object", "field", VALUE | TYPE),
         "scoped_type_identifier" | "scoped_identifier" | "method_reference" => {
             let of = b.read(node.first());
             let name = node.parts().skip(1).last();
@@ -76,7 +76,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "method_invocation" => {
             b.read_field(node, "type_arguments");
             let callee = match node.field("object") {
-                Some(_) => b.access(node, ("object", "name"), Space::CALL),
+                Some(_) => b.access(node, "object", "name", Space::CALL),
                 None => b.name(node.field("name"), Space::CALL),
             };
             b.counted_call(callee, node.field("arguments"))
@@ -237,7 +237,7 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
         let interfaces = node.field("interfaces").or_else(|| node.part("extends_interfaces"));
         b.read_each(node.field("superclass").parts().chain(interfaces.first().parts()))
     };
-    b.define_type(node.field("name"), (kind, TYPE), head, |b| {
+    b.define_type(node.field("name"), kind, TYPE, head, |b| {
         for component in node.field("parameters").parts() {
             let declared = b.read_field(component, "type");
             b.variable(component.field("name"), VALUE | Space::CALL, declared, 0);

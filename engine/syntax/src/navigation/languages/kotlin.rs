@@ -68,7 +68,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             let of = b.read(node.first());
             let callee = b.member(of, node.parts().nth(1), Space::CALL);
             b.count_arguments(callee, 1);
-            let argument = b.argument((callee, 0), None, node.parts().nth(2));
+            let argument = b.argument(callee, 0, None, node.parts().nth(2));
             b.called(callee, &[argument])
         }
         "constructor_invocation" => {
@@ -180,7 +180,7 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
             b.object(vec![this], |b| _ = b.read(node.part("class_body")));
         }
         "type_alias" => {
-            _ = b.define_generic(node.field("type"), (Type, TYPE), |b| {
+            _ = b.define_generic(node.field("type"), Type, TYPE, |b| {
                 type_parameters(b, node);
                 b.read(node.parts().last())
             })
@@ -315,7 +315,7 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
         type_parameters(b, node);
         b.read_each(specifiers().filter_map(|it| if is_type(&it) { Some(it) } else { it.first() }))
     };
-    b.define_type(node.field("name"), (kind, TYPE), head, |b| {
+    b.define_type(node.field("name"), kind, TYPE, head, |b| {
         let class = b.scope;
         let primary = node.part("primary_constructor");
         // Parameters without `val` or `var` are visible only in the code that initialises an instance.
@@ -506,7 +506,7 @@ fn arguments(b: &mut Builder<'_>, callee: ExprId, list: Option<Node<'_>>) -> Vec
         let first = argument.first();
         let is_named = first.is_some() && argument.has_token("=");
         let name = if is_named { first } else { None };
-        values.push(b.argument((callee, index), name, argument.parts().last()));
+        values.push(b.argument(callee, index, name, argument.parts().last()));
     }
     values
 }

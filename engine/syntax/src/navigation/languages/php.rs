@@ -261,7 +261,8 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let bases = node.part("base_clause").parts().chain(node.part("class_interface_clause").parts());
     b.define_type(
         node.field("name"),
-        (kind, TYPE),
+        kind,
+        TYPE,
         |b| b.read_each(bases),
         |b| {
             b.current().is_mixin = kind == Trait;

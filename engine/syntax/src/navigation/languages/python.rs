@@ -114,7 +114,7 @@ fn package_member(
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
         "identifier" => b.name(node, ANY),
-        "attribute" => b.access(node, ("object", "attribute"), ANY),
+        "attribute" => b.access(node, "object", "attribute", ANY),
         "member_type" => {
             let of = b.read(node.first());
             b.member(of, node.part("identifier"), ANY)
@@ -196,7 +196,8 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
         "class_definition" => {
             b.define_type(
                 node.field("name"),
-                (Class, ANY),
+                Class,
+                ANY,
                 |b| bases(b, node),
                 |b| _ = b.read_field(node, "body"),
             );

@@ -37,7 +37,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             let top = b.package("");
             b.member(top, node.field("name"), CONSTANT)
         }
-        "scope_resolution" => b.access(node, ("scope", "name"), CONSTANT),
+        "scope_resolution" => b.access(node, "scope", "name", CONSTANT),
         "self" => b.this(),
         "instance_variable" | "class_variable" => {
             let this = b.this();
@@ -163,7 +163,8 @@ fn define_class(
         let own = name.field("name").or(name);
         b.define_type(
             own,
-            (kind, CONSTANT),
+            kind,
+            CONSTANT,
             |_| bases,
             |b| {
                 b.share(b.text(own));
@@ -207,7 +208,7 @@ fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     };
     for argument in arguments.parts() {
         match argument.field("key").filter(|it| it.is("hash_key_symbol")) {
-            Some(key) => b.argument((callee, 0), Some(key), argument.field("value")),
+            Some(key) => b.argument(callee, 0, Some(key), argument.field("value")),
             None => b.read(argument),
         };
     }

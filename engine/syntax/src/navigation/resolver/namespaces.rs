@@ -40,7 +40,7 @@ impl Resolver<'_> {
             Some(anywhere),
             is_written.then_some(Wanted { everywhere: true, ..anywhere }),
         ];
-        let mut meaning = self.shared_in(from, &[from], (namespace, false), query);
+        let mut meaning = self.shared_in(from, &[from], namespace, false, query);
         for wanted in searches.into_iter().flatten() {
             meaning = self.or_else(meaning, query, |it| {
                 let mut ids = it.find(from, wanted).to_vec();
@@ -51,13 +51,13 @@ impl Resolver<'_> {
                 let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
                 for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
                     files.extend(it.load_all(chunk));
-                    let exact = it.shared_in(from, &files, (namespace, false), query);
+                    let exact = it.shared_in(from, &files, namespace, false, query);
                     if it.is_final(&exact, query) {
                         let has_rivals = is_ambiguous && chunk.last() != ids.last();
                         return if has_rivals { exact.doubted() } else { exact };
                     }
                 }
-                let found = it.shared_in(from, &files, (namespace, is_written), query);
+                let found = it.shared_in(from, &files, namespace, is_written, query);
                 if it.is_relative(&parsed, namespace, &found) { found } else { found.doubted() }
             });
         }
@@ -68,7 +68,8 @@ impl Resolver<'_> {
         &self,
         from: FileNo,
         files: &[FileNo],
-        (namespace, is_end): (&str, bool),
+        namespace: &str,
+        is_end: bool,
         query: Query<'_>,
     ) -> Meaning {
         let matches = |full: &str| match full.strip_suffix(namespace) {

@@ -185,7 +185,8 @@ fn item(b: &mut Builder<'_>, node: Node<'_>) {
                 if node.field("body").is("field_declaration_list") { TYPE } else { TYPE | VALUE };
             b.define_type(
                 name,
-                (kind, space),
+                kind,
+                space,
                 |b| generics(b, node),
                 |b| fields(b, node.field("body")),
             );
@@ -193,12 +194,13 @@ fn item(b: &mut Builder<'_>, node: Node<'_>) {
         "enum_item" => {
             let variants =
                 |b: &mut Builder<'_>| node.field("body").parts().for_each(|it| variant(b, it));
-            b.define_type(name, (Enum, TYPE), |b| generics(b, node), variants);
+            b.define_type(name, Enum, TYPE, |b| generics(b, node), variants);
         }
         "trait_item" => {
             b.define_type(
                 name,
-                (Trait, TYPE),
+                Trait,
+                TYPE,
                 |b| generics(b, node),
                 |b| {
                     b.current().is_mixin = true;
@@ -219,7 +221,7 @@ fn item(b: &mut Builder<'_>, node: Node<'_>) {
             b.read_parts(node.field("body"));
         }),
         "type_item" | "associated_type" => {
-            b.define_generic(name, (Type, TYPE), |b| {
+            b.define_generic(name, Type, TYPE, |b| {
                 let bounds = generics(b, node);
                 let value = b.read_field(node, "type");
                 b.or(value, bounds.first().copied().unwrap_or(UNKNOWN))

@@ -231,7 +231,7 @@ fn object(b: &mut Builder<'_>, node: Node<'_>, expected: ExprId) -> ExprId {
                     continue;
                 }
             };
-            property(b, key, kind, (declared, value));
+            property(b, key, kind, declared, value);
         }
     })
 }
@@ -242,7 +242,8 @@ fn property(
     b: &mut Builder<'_>,
     key: Option<Node<'_>>,
     kind: SymbolKind,
-    (declared, value): (ExprId, ExprId),
+    declared: ExprId,
+    value: ExprId,
 ) {
     if !key.is_some_and(|it| it.kind().ends_with("identifier")) {
         b.read(key);

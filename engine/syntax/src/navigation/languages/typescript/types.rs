@@ -13,7 +13,7 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let name = node.field("name");
     match node.kind() {
         "type_identifier" => b.name(node, TYPE),
-        "nested_type_identifier" => b.access(node, ("module", "name"), TYPE),
+        "nested_type_identifier" => b.access(node, "module", "name", TYPE),
         "predefined_type"
             if !matches!(b.text(node), "any" | "unknown" | "object" | "void" | "never") =>
         {
@@ -57,7 +57,8 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "object_type" => b.object(Vec::new(), |b| members(b, Some(node))),
         "class" | "class_declaration" | "abstract_class_declaration" => b.define_type(
             name,
-            (Class, BOTH),
+            Class,
+            BOTH,
             |b| {
                 // Hides the `this` of a function around the class.
                 b.bind(THIS, None, UNKNOWN);
@@ -72,11 +73,12 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         ),
         "interface_declaration" => b.define_type(
             name,
-            (Interface, TYPE),
+            Interface,
+            TYPE,
             |b| heritage(b, node),
             |b| members(b, node.field("body")),
         ),
-        "type_alias_declaration" => b.define_generic(name, (Type, TYPE), |b| {
+        "type_alias_declaration" => b.define_generic(name, Type, TYPE, |b| {
             type_parameters(b, node);
             let value = b.read_field(node, "value");
             if let Expr::Object(scope) = *b.file.expr(value) {
@@ -86,7 +88,8 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }),
         "enum_declaration" => b.define_type(
             name,
-            (Enum, BOTH),
+            Enum,
+            BOTH,
             |_| Vec::new(),
             |b| {
                 for member in node.field("body").parts() {
@@ -106,7 +109,7 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             UNKNOWN
         }
         "internal_module" | "module" => {
-            b.define_generic(name.filter(|it| it.is("identifier")), (Namespace, BOTH), |b| {
+            b.define_generic(name.filter(|it| it.is("identifier")), Namespace, BOTH, |b| {
                 b.enter(ScopeKind::Module);
                 let object = b.add(Expr::Object(b.scope));
                 b.read_parts(node.field("body"));
