@@ -181,7 +181,8 @@ impl Folder {
     fn read_events(&mut self) -> (BTreeSet<Place>, bool) {
         let mut reported = BTreeSet::new();
         let is_kept = self.allowance.renew(&self.root, self.directories.len());
-        let Some(watcher) = self.allowance.watcher().filter(|_| is_kept) else {
+        let watcher = if is_kept { self.allowance.watcher() } else { None };
+        let Some(watcher) = watcher else {
             self.watches.clear();
             self.directories.values_mut().for_each(|directory| directory.watch = None);
             return (reported, false);

@@ -76,9 +76,12 @@ impl<'a> Scan<'a> {
     /// as the scan begins with the first.
     fn request_directories(&mut self, parent: &[u8], found: &Listing) {
         for (name, file) in found.iter().rev() {
-            let is_known_device = |file: &&Metadata| self.devices.contains(&file.dev());
-            let file = file.as_ref().ok().filter(|file| file.is_dir()).filter(is_known_device);
-            let Some(file) = file.filter(|_| self.lister.takes_requests()) else { continue };
+            let Ok(file) = file else { continue };
+            let can_read_ahead =
+                file.is_dir() && self.devices.contains(&file.dev()) && self.lister.takes_requests();
+            if !can_read_ahead {
+                continue;
+            }
             let path = join(parent, name);
             let absolute = self.folder.absolute(&path);
             if self.unlisted_kind((&path, name), file).is_none()

@@ -82,7 +82,10 @@ impl DatabaseUrl {
     }
 
     pub fn sqlite_path(&self) -> Option<PathBuf> {
-        let address = self.address.strip_prefix("sqlite://").filter(|_| self.url_file.is_none())?;
+        if self.url_file.is_some() {
+            return None;
+        }
+        let address = self.address.strip_prefix("sqlite://")?;
         let path = address.split('?').next()?;
         let path = path.replace("%23", "#").replace("%3F", "?").replace("%25", "%");
         (!path.is_empty() && path != ":memory:").then(|| PathBuf::from(path))

@@ -92,8 +92,10 @@ impl Ancestry {
 
     /// Reads one commit. Returns `false` at the end of the walk.
     fn step(&mut self, trees: &mut Trees<'_, '_>) -> Result<bool, GitError> {
-        let next = self.queue.peek().filter(|_| self.seen.len() < MAX_ANCESTORS);
-        let Some(&(_, id)) = next else { return Ok(false) };
+        if self.seen.len() >= MAX_ANCESTORS {
+            return Ok(false);
+        }
+        let Some(&(_, id)) = self.queue.peek() else { return Ok(false) };
         // Pop only after the read succeeds, so that a later query retries the commit.
         let read = node(trees, id)?;
         self.queue.pop();

@@ -43,9 +43,9 @@ pub(crate) fn client(
     let file = settings.certificates.as_deref();
     let folder = settings.certificate_folder.as_deref();
     let tls = tls::client_config(file, folder).map_err(|error| failed(error.to_string()))?;
-    let route = match settings.proxy.as_deref().filter(|_| !is_loopback(url)) {
-        Some(proxy) => parse_proxy(proxy).map_err(failed)?,
-        None => Route::Environment,
+    let route = match settings.proxy.as_deref() {
+        Some(proxy) if !is_loopback(url) => parse_proxy(proxy).map_err(failed)?,
+        _ => Route::Environment,
     };
     let builder =
         http_client::builder(route, Trust::Config(&tls), public_only.then(|| guard.clone()));

@@ -202,7 +202,10 @@ impl PinnedFetch<'_> {
         let mut trees = Trees::new(&mut reader, usize::MAX, self.context.stop);
         let mut missing = BTreeSet::from_iter(self.wanted.pinned.iter().copied());
         missing.retain(|id| id.kind() == mirror.hash() && objects.has(id));
-        let head = head.filter(|_| selector.wants_head()).map(|id| (None, id));
+        let head = match head {
+            Some(id) if selector.wants_head() => Some((None, id)),
+            _ => None,
+        };
         // Tags rarely move, and come first in this order.
         let allowed =
             refs.iter().rev().filter(|(name, _)| name.is_utf8() && !selector.excludes(name));

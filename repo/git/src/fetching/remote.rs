@@ -330,8 +330,10 @@ fn few_of_many(map: &RefMap, has_object: impl Fn(&oid) -> bool) -> Option<Vec<St
 fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {
     let tags = map.remote_refs.iter().filter_map(|reference| {
         let (name, target, peeled) = reference.unpack();
-        let id =
-            peeled.or(target).filter(|_| name.starts_with(TAGS) && RefSnapshot::keeps(name))?;
+        let id = peeled.or(target)?;
+        if !name.starts_with(TAGS) || !RefSnapshot::keeps(name) {
+            return None;
+        }
         Some((name.to_owned(), id.to_owned()))
     });
     tags.collect()

@@ -148,7 +148,7 @@ impl Session {
                 request = request.header(name, value.trim());
             }
             let is_covered = self.sign_in.as_ref().is_some_and(|one| one.covers(&url, tail));
-            if let Some(sign_in) = self.sign_in.as_ref().filter(|_| is_covered) {
+            if is_covered && let Some(sign_in) = &self.sign_in {
                 request = sign_in.sign(request);
             }
             let response = request.send().map_err(|error| unanswered(&error))?;
@@ -157,9 +157,9 @@ impl Session {
                 return Ok(response);
             }
             // The limits of requests without a credential must not pause the credential.
-            self.pause = requested_pause(&response).filter(|_| self.refusal.is_none());
-            if let Some(sign_in) =
-                self.sign_in.as_mut().filter(|_| status == StatusCode::UNAUTHORIZED)
+            self.pause = if self.refusal.is_none() { requested_pause(&response) } else { None };
+            if status == StatusCode::UNAUTHORIZED
+                && let Some(sign_in) = &mut self.sign_in
             {
                 if !is_covered {
                     return Err(moved(&url, sign_in));
@@ -173,10 +173,13 @@ impl Session {
                 (self.sign_in, self.refusal) = (None, Some(status));
                 continue;
             }
-            let location = response.headers().get(LOCATION);
-            let Some(location) = location.filter(|_| status.is_redirection() && body.is_none())
-            else {
-                let status = self.refusal.filter(|_| status.is_client_error()).unwrap_or(status);
+            let may_follow = status.is_redirection() && body.is_none();
+            let location = if may_follow { response.headers().get(LOCATION) } else { None };
+            let Some(location) = location else {
+                let status = match self.refusal {
+                    Some(refusal) if status.is_client_error() => refusal,
+                    _ => status,
+                };
                 return Err(io::Error::other(format!("Received HTTP status {}", status.as_str())));
             };
             redirects += 1;

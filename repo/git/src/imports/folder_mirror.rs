@@ -150,9 +150,10 @@ impl FolderMirror {
     ) -> Result<BTreeMap<Vec<u8>, Vec<Vec<u8>>>, GitError> {
         let mirror = &self.target.mirror;
         let mut found = BTreeMap::new();
-        let Some(head) = git.refs.head.filter(|_| git.hash == mirror.hash()) else {
+        let Some(head) = git.refs.head else { return Ok(found) };
+        if git.hash != mirror.hash() {
             return Ok(found);
-        };
+        }
         let cache_bytes = context.config.delta_cache_bytes;
         let objects =
             ObjectDb::open_with(&mirror.objects_path(), &git.objects(), git.hash, cache_bytes)?;

@@ -340,7 +340,9 @@ fn read_header(bundle: &Path) -> Result<(Vec<ObjectId>, BufReader<File>), GitErr
         }
         // Other lines do not begin with an id: the signature, capabilities and prerequisites.
         let id = line.split(|byte| *byte == b' ').next().unwrap_or_default();
-        tips.extend(ObjectId::from_hex(id).ok().filter(|_| starts));
+        if starts && let Ok(tip) = ObjectId::from_hex(id) {
+            tips.push(tip);
+        }
         starts = line.ends_with(b"\n");
     }
 }

@@ -73,8 +73,10 @@ fn host_of(host: &str, is_ssh: bool) -> String {
     if host == "localhost" || address.is_ok_and(|address| address.is_loopback()) {
         return "localhost".to_owned();
     }
-    let plain = SSH_HOSTS.iter().find_map(|prefix| host.strip_prefix(prefix).filter(|_| is_ssh));
-    plain.map(str::to_owned).unwrap_or(host)
+    if is_ssh && let Some(plain) = SSH_HOSTS.iter().find_map(|prefix| host.strip_prefix(prefix)) {
+        return plain.to_owned();
+    }
+    host
 }
 
 fn path_of(path: &str) -> String {

@@ -40,7 +40,9 @@ impl<'a> Comparison<'a> {
             Some((kind, &*bytes))
         });
         let is_equal = ours.is_some() && ours == theirs;
-        self.equal.extend(places.filter(|_| is_equal));
+        if is_equal {
+            self.equal.extend(places);
+        }
         is_equal
     }
 
