@@ -220,8 +220,11 @@ impl Folder {
         for (parent, name) in entries {
             match (has_rules(&name), parent.is_empty()) {
                 (true, true) => scan.directory(&[])?,
-                (true, false) => scan.entry(split(&parent))?,
-                (false, _) => scan.entry((&parent, &name))?,
+                (true, false) => {
+                    let (grandparent, directory) = split(&parent);
+                    scan.entry(grandparent, directory)?;
+                }
+                (false, _) => scan.entry(&parent, &name)?,
             }
         }
         Ok(scan.linked)

@@ -67,9 +67,9 @@ impl<'a> Scan<'a> {
         let known = self.folder.directories.entry(path.to_vec()).or_default().entries.keys();
         let gone: Vec<Box<[u8]>> =
             known.filter(|name| !names.contains(&***name)).cloned().collect();
-        gone.iter().for_each(|name| self.set((path, name), None));
+        gone.iter().for_each(|name| self.set(path, name, None));
         self.request_directories(path, &found);
-        found.into_iter().try_for_each(|(name, file)| self.update((path, &name), file))
+        found.into_iter().try_for_each(|(name, file)| self.update(path, &name, file))
     }
 
     /// Watches the directories of a listing that will be entered, and has them read ahead. The last is requested first,
@@ -84,7 +84,7 @@ impl<'a> Scan<'a> {
             }
             let path = join(parent, name);
             let absolute = self.folder.absolute(&path);
-            if self.unlisted_kind((&path, name), file).is_none()
+            if self.unlisted_kind(&path, name, file).is_none()
                 && self.watch(&path, &absolute).is_ok()
             {
                 self.lister.request(absolute);
@@ -93,20 +93,21 @@ impl<'a> Scan<'a> {
     }
 
     /// Examines an entry, if its directory is listed.
-    pub(crate) fn entry(&mut self, (parent, name): (&[u8], &[u8])) -> Result<(), FolderError> {
+    pub(crate) fn entry(&mut self, parent: &[u8], name: &[u8]) -> Result<(), FolderError> {
         if !self.folder.lists(parent) {
             return Ok(());
         }
-        self.update((parent, name), fs::symlink_metadata(self.folder.absolute(&join(parent, name))))
+        self.update(parent, name, fs::symlink_metadata(self.folder.absolute(&join(parent, name))))
     }
 
     fn update(
         &mut self,
-        place: (&[u8], &[u8]),
+        parent: &[u8],
+        name: &[u8],
         file: io::Result<Metadata>,
     ) -> Result<(), FolderError> {
         let classified =
-            file.map_err(FolderError::from).and_then(|file| self.classify(place, &file));
+            file.map_err(FolderError::from).and_then(|file| self.classify(parent, name, &file));
         let entry = match classified {
             Ok(entry) => Some(entry),
             Err(FolderError::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => None,
@@ -116,7 +117,7 @@ impl<'a> Scan<'a> {
             }
             Err(error) => return Err(error),
         };
-        self.set(place, entry);
+        self.set(parent, name, entry);
         let Folder { entries, bytes, options, .. } = &*self.folder;
         match (*entries > options.max_entries, *bytes > options.max_bytes) {
             (true, _) => Err(FolderError::TooManyEntries(options.max_entries)),
@@ -128,14 +129,15 @@ impl<'a> Scan<'a> {
     /// Returns the kind of an entry. A directory is examined first.
     fn classify(
         &mut self,
-        (parent, name): (&[u8], &[u8]),
+        parent: &[u8],
+        name: &[u8],
         file: &Metadata,
     ) -> Result<Entry, FolderError> {
         let path = join(parent, name);
         if file.is_file() && file.nlink() > 1 {
             self.linked.insert(file.ino());
         }
-        if let Some(kind) = self.unlisted_kind((&path, name), file) {
+        if let Some(kind) = self.unlisted_kind(&path, name, file) {
             return Ok(Entry::Unlisted(kind));
         }
         if file.is_file() {
@@ -164,7 +166,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns why an entry is not listed, as far as its name and attributes tell.
-    fn unlisted_kind(&mut self, (path, name): (&[u8], &[u8]), file: &Metadata) -> Option<Unlisted> {
+    fn unlisted_kind(&mut self, path: &[u8], name: &[u8], file: &Metadata) -> Option<Unlisted> {
         let relative = Path::new(OsStr::from_bytes(path));
         let is_ignored =
             self.matcher().is_some_and(|rules| rules.matched(relative, file.is_dir()).is_ignore());
@@ -188,7 +190,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Replaces or removes an entry. The entries below a former directory are dropped.
-    fn set(&mut self, (parent, name): (&[u8], &[u8]), new: Option<Entry>) {
+    fn set(&mut self, parent: &[u8], name: &[u8], new: Option<Entry>) {
         let Some(directory) = self.folder.directories.get_mut(parent) else { return };
         let old = match (new, directory.entries.get_mut(name)) {
             (Some(new), Some(old)) => Some(std::mem::replace(old, new)),
@@ -224,7 +226,7 @@ impl<'a> Scan<'a> {
     fn forget(&mut self, path: &[u8]) {
         let Some(directory) = self.folder.directories.get(path) else { return };
         let names: Vec<Box<[u8]>> = directory.entries.keys().cloned().collect();
-        names.iter().for_each(|name| self.set((path, name), None));
+        names.iter().for_each(|name| self.set(path, name, None));
         let watch = self.folder.directories.remove(path).and_then(|directory| directory.watch);
         self.release(watch, path);
     }

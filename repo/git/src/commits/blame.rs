@@ -127,8 +127,15 @@ impl BlameWalk {
                 [false].into_iter().chain(ignored.contains(&version.id).then_some(true))
             {
                 for (parent, taken) in parents.iter().zip(&mut taken) {
-                    let both = (parent, &version);
-                    match texts.inherited(versions.trees, both, &mut lines, with_similar, until)? {
+                    let inherited = texts.inherited(
+                        versions.trees,
+                        parent,
+                        &version,
+                        &mut lines,
+                        with_similar,
+                        until,
+                    )?;
+                    match inherited {
                         Some(inherited) => taken.extend(inherited),
                         // A comparison that had all the time is not repeated, so that every walk ends.
                         None if has_advanced && Instant::now() >= until => {
@@ -219,7 +226,8 @@ impl Texts {
     fn inherited(
         &mut self,
         trees: &mut Trees<'_, '_>,
-        (parent, version): (&Version, &Version),
+        parent: &Version,
+        version: &Version,
         lines: &mut Vec<Line>,
         with_similar: bool,
         until: Instant,

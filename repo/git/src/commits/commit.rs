@@ -84,7 +84,7 @@ pub fn details(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<CommitD
             authored: commit.author().map_or(0, |author| author.seconds()),
             committer: commit.committer().map_or_else(
                 |_| String::new(),
-                |committer| person((committer.name, committer.email), commit, bytes),
+                |committer| person(committer.name, committer.email, commit, bytes),
             ),
             message,
             parents: commit.parents().map(|parent| parent.to_string()).collect(),
@@ -107,10 +107,10 @@ pub(crate) fn summary_of(id: ObjectId, commit: &CommitRef<'_>, bytes: &[u8]) -> 
 
 pub(crate) fn author_of(commit: &CommitRef<'_>, bytes: &[u8]) -> String {
     let author = commit.author();
-    author.map_or_else(|_| String::new(), |one| person((one.name, one.email), commit, bytes))
+    author.map_or_else(|_| String::new(), |one| person(one.name, one.email, commit, bytes))
 }
 
-fn person((name, address): (&[u8], &[u8]), commit: &CommitRef<'_>, bytes: &[u8]) -> String {
+fn person(name: &[u8], address: &[u8], commit: &CommitRef<'_>, bytes: &[u8]) -> String {
     text_of(&[name, b" <", address, b">"].concat(), commit, bytes)
 }
 

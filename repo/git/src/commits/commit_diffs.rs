@@ -81,7 +81,7 @@ pub(crate) fn changes_of(
             let (files, is_complete) = changed_files(trees, old, tree)?;
             Changes { files, is_complete, ..Changes::default() }
         }
-        [first, others @ ..] => resolution(trees, tree, (*first, others))?,
+        [first, others @ ..] => resolution(trees, tree, *first, others)?,
     };
     find_renames(trees, &mut changes.files)?;
     let mut files = Vec::new();

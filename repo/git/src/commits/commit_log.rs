@@ -57,7 +57,7 @@ pub fn commit_log(
     let mut log = CommitLog { commit: head.to_string(), ..CommitLog::default() };
     let mut marks = Marks::default();
     if let Some(base) = base {
-        if !marks.spread(trees, (head, base), until)? {
+        if !marks.spread(trees, head, base, until)? {
             return Ok(None);
         }
         log.divergence = Some(marks.divergence(base));
@@ -116,7 +116,8 @@ impl Marks {
     pub(super) fn spread(
         &mut self,
         trees: &mut Trees<'_, '_>,
-        (head, base): (ObjectId, ObjectId),
+        head: ObjectId,
+        base: ObjectId,
         until: Instant,
     ) -> Result<bool, GitError> {
         self.add(trees, head, IN_HEAD)?;

@@ -135,7 +135,7 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
         let is_changed = parents.iter().all(|parent| parent.object != of.object);
         if self.follows_renames && is_changed {
             for parent in parents.iter_mut().filter(|parent| parent.object.is_none()) {
-                if let Some(old) = renamed_from(self.trees, (parent.tree, of.tree), &of.path)? {
+                if let Some(old) = renamed_from(self.trees, parent.tree, of.tree, &of.path)? {
                     parent.path = old.path.into();
                     parent.object = Some(old.id);
                     parent.kind = Some(old.kind);

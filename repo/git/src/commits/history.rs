@@ -70,7 +70,7 @@ pub fn last_changes(
     wanted: LastChangesQuery,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
-    changes_in(trees, wanted, (Vec::new(), &Tips::default()), report)
+    changes_in(trees, wanted, Vec::new(), &Tips::default(), report)
 }
 
 /// Finds the last changes of the wanted files, and of all files in the tips that new commits changed. The cost depends
@@ -82,13 +82,14 @@ pub fn new_changes(
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let roots = wanted.tips.iter().map(|tip| trees.tree_of(tip)).collect::<Result<_, _>>()?;
-    changes_in(trees, wanted, (roots, stored), report)
+    changes_in(trees, wanted, roots, stored, report)
 }
 
 fn changes_in(
     trees: &mut Trees,
     wanted: LastChangesQuery,
-    (roots, stored): (Vec<ObjectId>, &Tips),
+    roots: Vec<ObjectId>,
+    stored: &Tips,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let mut walk = Walk {

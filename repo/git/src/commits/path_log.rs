@@ -25,7 +25,7 @@ pub fn path_log(
 ) -> Result<Option<CommitLog>, GitError> {
     let mut marks = Marks::default();
     if let Some(base) = base
-        && !marks.spread(trees, (head, base), until)?
+        && !marks.spread(trees, head, base, until)?
     {
         return Ok(None);
     }

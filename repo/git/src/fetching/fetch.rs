@@ -114,7 +114,7 @@ pub fn fetch(
 ) -> Result<Fetched, GitError> {
     let existing = if from_scratch { None } else { usable(place.home) };
     match remote.url {
-        RemoteUrl::Local(path) => copy((path, own), place, wanted, existing, context),
+        RemoteUrl::Local(path) => copy(path, own, place, wanted, existing, context),
         RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => receive(remote, place, wanted, existing, context),
     }
 }
@@ -182,7 +182,8 @@ pub fn usable(home: &Path) -> Option<Mirror> {
 }
 
 fn copy(
-    (path, own): (&Path, &OwnFiles),
+    path: &Path,
+    own: &OwnFiles,
     place: MirrorPaths<'_>,
     wanted: WantedRefs<'_>,
     existing: Option<Mirror>,
@@ -195,7 +196,7 @@ fn copy(
     let existing = existing.filter(|mirror| mirror.hash() == source.hash);
     let target = Target::new(place, existing, source.hash)?;
     failpoint!("fetch-objects");
-    let files = source.copy_into((&target.mirror, target.fresh), own, context)?;
+    let files = source.copy_into(&target.mirror, target.fresh, own, context)?;
     PinnedFetch { mirror: &target.mirror, wanted, context }.add_local(&mut source.refs)?;
     let mirror = target.finish(place, &source.refs)?;
     Ok(Fetched { mirror, refs: source.refs, notices: source.notices, source: Some(files) })

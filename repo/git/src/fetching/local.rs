@@ -197,7 +197,8 @@ impl LocalSource {
     /// Copies missing files into the mirror without changing its refs. Returns the files that the mirror needs.
     pub(crate) fn copy_into(
         &self,
-        (mirror, is_first): (&Mirror, bool),
+        mirror: &Mirror,
+        is_first: bool,
         own: &OwnFiles,
         context: &FetchContext<'_>,
     ) -> Result<SourceFiles, GitError> {

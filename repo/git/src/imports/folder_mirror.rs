@@ -129,7 +129,7 @@ impl FolderMirror {
         let writer =
             LooseWriter::open(&self.target.mirror, &objects, context.config.delta_cache_bytes)?;
         let head = git.and_then(|git| git.refs.head);
-        let snapshot = snapshot::write(&writer, folder, (head, self.commit_of(branch)), context)?;
+        let snapshot = snapshot::write(&writer, folder, head, self.commit_of(branch), context)?;
         writer.sync()?;
         let former = self.refs.refs.insert(full_name(branch), snapshot.commit);
         self.has_changed |= former != Some(snapshot.commit);

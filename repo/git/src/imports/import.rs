@@ -55,11 +55,10 @@ impl Git<'_> {
         for branch in branches {
             let mut parent = refs.refs.get(&full(branch)).copied();
             if parent.is_none() {
-                commit(&mut stream, branch, ("aeterna", 0), parent.take());
+                commit(&mut stream, branch, "aeterna", 0, parent.take());
             }
             for document in documents.iter().filter(|document| document.branch == *branch) {
-                let by = (document.author.as_str(), document.changed_at);
-                commit(&mut stream, branch, by, parent.take());
+                commit(&mut stream, branch, &document.author, document.changed_at, parent.take());
                 change(&mut stream, document);
             }
         }
@@ -90,7 +89,7 @@ impl Git<'_> {
 }
 
 /// Writes the header of a `git fast-import` commit. Writing to a string cannot fail.
-fn commit(stream: &mut String, branch: &str, (by, at): (&str, i64), parent: Option<ObjectId>) {
+fn commit(stream: &mut String, branch: &str, by: &str, at: i64, parent: Option<ObjectId>) {
     let name: String = by.chars().filter(|c| !c.is_control() && !matches!(c, '<' | '>')).collect();
     let name = name.trim();
     let at = at.max(0);

@@ -87,7 +87,8 @@ pub fn committed(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<Objec
 pub(crate) fn write(
     writer: &LooseWriter,
     folder: &FolderFiles<'_>,
-    (head, former): (Option<ObjectId>, Option<ObjectId>),
+    head: Option<ObjectId>,
+    former: Option<ObjectId>,
     context: &FetchContext<'_>,
 ) -> Result<Snapshot, GitError> {
     let read = read_files(writer, folder, context)?;
@@ -134,6 +135,13 @@ fn commit_text(tree: ObjectId, parent: Option<ObjectId>) -> String {
 /// The entry of a file unless it is gone, and whether the file still had its listed stamp.
 type ReadFile = (Option<Entry>, bool);
 
+/// Maximum sizes of a file, in bytes.
+#[derive(Clone, Copy)]
+struct SizeLimits {
+    shown: u64,
+    indexed: u64,
+}
+
 fn read_files(
     writer: &LooseWriter,
     folder: &FolderFiles<'_>,
@@ -158,10 +166,11 @@ fn read_files(
                     read,
                 ));
             }
-            let limits = (context.config.max_file_bytes, folder.max_file_bytes);
+            let limits =
+                SizeLimits { shown: context.config.max_file_bytes, indexed: folder.max_file_bytes };
             content.clear();
             let file =
-                stamp.map(|stamp| store(writer, (folder.root, path, stamp), limits, &mut content));
+                stamp.map(|stamp| store(writer, folder.root, path, stamp, limits, &mut content));
             done.push((number, file.transpose()?.unwrap_or((None, true))));
         }
     };
@@ -185,8 +194,10 @@ fn read_files(
 
 fn store(
     writer: &LooseWriter,
-    (root, path, listed): (&Path, &[u8], Stamp),
-    limits: (u64, u64),
+    root: &Path,
+    path: &[u8],
+    listed: Stamp,
+    limits: SizeLimits,
     content: &mut Vec<u8>,
 ) -> Result<ReadFile, GitError> {
     match read(&root.join(OsStr::from_bytes(path)), limits, content) {
@@ -203,29 +214,25 @@ fn store(
 }
 
 /// Reads a file. A binary file that is too large to be shown is replaced by a note, which is binary too.
-fn read(
-    path: &Path,
-    (shown, indexed): (u64, u64),
-    content: &mut Vec<u8>,
-) -> io::Result<(EntryKind, Stamp)> {
+fn read(path: &Path, limits: SizeLimits, content: &mut Vec<u8>) -> io::Result<(EntryKind, Stamp)> {
     content.clear();
     let file = open_file(path)?;
     let before = file.metadata()?;
     if !before.is_file() {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    if before.len() > shown.min(indexed) {
+    if before.len() > limits.shown.min(limits.indexed) {
         (&file).take(SNIFFED_BYTES).read_to_end(content)?;
     }
     if starts_as_binary(content) {
         *content =
             format!("\0\0\0\0A binary file of {} bytes, which is not stored.\n", before.len())
                 .into_bytes();
-    } else if before.len() > indexed {
+    } else if before.len() > limits.indexed {
         return Err(io::ErrorKind::FileTooLarge.into());
     } else {
         content.reserve(before.len() as usize);
-        (&file).take(indexed + 1).read_to_end(content)?;
+        (&file).take(limits.indexed + 1).read_to_end(content)?;
     }
     let kind = if before.mode() & 0o100 == 0 { EntryKind::Blob } else { EntryKind::BlobExecutable };
     Ok((kind, Stamp::of(&before)))

@@ -65,7 +65,7 @@ impl Git<'_> {
             None => return Ok(false),
         };
         let input = revisions(&tips, &without);
-        let made = self.write_bundle(mirror, (&contents.refs, &prerequisites), &input, into);
+        let made = self.write_bundle(mirror, &contents.refs, &prerequisites, &input, into);
         if made.is_err() {
             // Remove the partial file. A failure here must not mask the original error.
             let _ = std::fs::remove_file(into);
@@ -78,7 +78,8 @@ impl Git<'_> {
     fn write_bundle(
         &self,
         mirror: &Mirror,
-        (refs, prerequisites): (&[(BString, ObjectId)], &BTreeSet<ObjectId>),
+        refs: &[(BString, ObjectId)],
+        prerequisites: &BTreeSet<ObjectId>,
         input: &str,
         into: &Path,
     ) -> Result<(), GitError> {

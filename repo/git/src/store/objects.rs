@@ -109,7 +109,7 @@ impl ObjectDb {
         let objects = &Vec::from_iter([own].into_iter().chain(borrowed));
         let mut indexes = list()?;
         for _ in 1..MAX_LISTINGS {
-            let db = Self::open_packs(objects, &indexes, (hash, cache_bytes));
+            let db = Self::open_packs(objects, &indexes, hash, cache_bytes);
             let now = list()?;
             if now.is_subset(&indexes) {
                 return Ok(db);
@@ -117,13 +117,14 @@ impl ObjectDb {
             // A new pack may have replaced some of the listed packs before they were opened.
             indexes = now;
         }
-        Ok(Self::open_packs(objects, &indexes, (hash, cache_bytes)))
+        Ok(Self::open_packs(objects, &indexes, hash, cache_bytes))
     }
 
     fn open_packs(
         objects: &[&Path],
         indexes: &BTreeSet<PathBuf>,
-        (hash, cache_bytes): (HashKind, usize),
+        hash: HashKind,
+        cache_bytes: usize,
     ) -> Self {
         let mut db = Self {
             hash,

@@ -46,10 +46,11 @@ pub(crate) fn hunks(
         (blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES).saturating_sub(MARGIN_BYTES);
     let rest =
         memchr::memchr(b'\n', &before[before.len() - same..]).map_or(0, |end| same - end - 1);
-    let texts = (&before[..before.len() - rest], &after[..after.len() - rest]);
+    let before = &before[..before.len() - rest];
+    let after = &after[..after.len() - rest];
 
-    let hunks = hunks_in_parts(algorithm, texts, until)?;
-    Some(hunks.into_iter().map(|hunk| moved(hunk, (skipped, skipped))).collect())
+    let hunks = hunks_in_parts(algorithm, before, after, until)?;
+    Some(hunks.into_iter().map(|hunk| moved(hunk, skipped, skipped)).collect())
 }
 
 pub(crate) fn count_lines(text: &[u8]) -> u32 {
@@ -57,13 +58,14 @@ pub(crate) fn count_lines(text: &[u8]) -> u32 {
     memchr::memchr_iter(b'\n', text).count() as u32 + u32::from(is_open)
 }
 
-fn moved(Hunk { before, after }: Hunk, (old, new): (u32, u32)) -> Hunk {
+fn moved(Hunk { before, after }: Hunk, old: u32, new: u32) -> Hunk {
     Hunk { before: before.start + old..before.end + old, after: after.start + new..after.end + new }
 }
 
 fn hunks_in_parts(
     algorithm: Algorithm,
-    (before, after): (&[u8], &[u8]),
+    before: &[u8],
+    after: &[u8],
     until: Instant,
 ) -> Option<Vec<Hunk>> {
     let is_over = || Instant::now() >= until;
@@ -137,7 +139,7 @@ fn compare(
     let tokens = if is_whole { input.interner.num_tokens() } else { numbers.len() as u32 };
     diff.compute_with(algorithm, &small_old, &small_new, tokens);
     diff.postprocess_with(old, new, indentation(&input.interner));
-    diff.hunks().map(|hunk| moved(hunk, (before.start as u32, after.start as u32))).collect()
+    diff.hunks().map(|hunk| moved(hunk, before.start as u32, after.start as u32)).collect()
 }
 
 fn indentation(lines: &Interner<&[u8]>) -> IndentHeuristic<impl Fn(Token) -> IndentLevel> {
@@ -256,7 +258,7 @@ mod tests {
     fn new_and_deleted_texts_have_the_hunks_of_a_comparison() {
         for text in ["\n", "a", "a\n", "a\n\nb", "a\r\nb\r\n", "a\rb"].map(str::as_bytes) {
             for (before, after) in [(&[][..], text), (text, &[][..])] {
-                let compared = hunks_in_parts(Algorithm::Myers, (before, after), soon());
+                let compared = hunks_in_parts(Algorithm::Myers, before, after, soon());
                 assert_eq!(hunks(Algorithm::Myers, before, after, soon()), compared);
             }
         }

@@ -41,7 +41,8 @@ pub(crate) struct Changes {
 pub(crate) fn resolution(
     trees: &mut Trees<'_, '_>,
     tree: ObjectId,
-    (first, others): (ObjectId, &[ObjectId]),
+    first: ObjectId,
+    others: &[ObjectId],
 ) -> Result<Changes, GitError> {
     if node(trees, first)?.is_none() {
         return Ok(Changes::default());

@@ -40,7 +40,8 @@ pub(crate) fn find_renames(
 /// Returns the file of the tree `old` that was renamed to `path` in the tree `new`.
 pub(crate) fn renamed_from(
     trees: &mut Trees<'_, '_>,
-    (old, new): (ObjectId, ObjectId),
+    old: ObjectId,
+    new: ObjectId,
     path: &[u8],
 ) -> Result<Option<Side>, GitError> {
     let (mut changes, _) = changed_files(trees, Some(old), new)?;

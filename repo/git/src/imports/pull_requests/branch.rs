@@ -33,7 +33,13 @@ const MAX_FIRST_COMMITS: usize = 16;
 const WALK_TIMEOUT: Duration = Duration::from_secs(60);
 /// Header of a tip that holds its [`PullRequest`] as JSON.
 const HEADER: &str = "pull-request";
-const NOBODY: (&str, i64) = ("aeterna", 0);
+const NOBODY: Signature<'static> = Signature { name: "aeterna", seconds: 0 };
+
+#[derive(Clone, Copy)]
+struct Signature<'a> {
+    name: &'a str,
+    seconds: i64,
+}
 
 /// The reason why a pull request is not indexed, for users.
 pub type LeftOut = String;
@@ -150,7 +156,8 @@ impl BranchWriter {
             GitError::io("cannot write a commit to", self.0.path())(error.into())
         })?;
         let rest = format!("{HEADER} {facts}\n\n{}\n", about.title);
-        Ok(Ok((self.commit(&new, Some(parent), (&about.author, seconds), &rest)?, bytes)))
+        let author = Signature { name: &about.author, seconds };
+        Ok(Ok((self.commit(&new, Some(parent), author, &rest)?, bytes)))
     }
 
     pub(super) fn write_note(&self, message: &str) -> Result<ObjectId, GitError> {
@@ -162,13 +169,13 @@ impl BranchWriter {
         &self,
         files: &[Side],
         parent: Option<ObjectId>,
-        (author, seconds): (&str, i64),
+        author: Signature<'_>,
         rest: &str,
     ) -> Result<ObjectId, GitError> {
         let tree = self.tree(files, 0)?;
         let parent = parent.map(|id| format!("parent {id}\n")).unwrap_or_default();
-        let name = author.replace(['<', '>', '\n'], "");
-        let by = format!("{name} <{name}> {} +0000", seconds.clamp(0, i64::from(i32::MAX)));
+        let name = author.name.replace(['<', '>', '\n'], "");
+        let by = format!("{name} <{name}> {} +0000", author.seconds.clamp(0, i64::from(i32::MAX)));
         let text = format!("tree {tree}\n{parent}author {by}\ncommitter {by}\n{rest}");
         self.0.write(Kind::Commit, text.as_bytes())
     }
