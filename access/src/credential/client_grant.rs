@@ -46,10 +46,13 @@ impl ClientGrant {
         ];
         let request = self.0.client()?.post(endpoint.clone()).form(&form);
         let (status, answer) = self.0.send::<Answer>(request).await?;
-        let Some(secret) = answer.access_token.filter(|_| status.is_success()) else {
-            let code = answer.error.unwrap_or_default();
-            let code = code.chars().filter(|c| c.is_ascii_lowercase() || *c == '_').take(40);
-            return Err(format!("{status} {}", String::from_iter(code)).trim_end().to_owned());
+        let secret = match answer.access_token {
+            Some(secret) if status.is_success() => secret,
+            _ => {
+                let code = answer.error.unwrap_or_default();
+                let code = code.chars().filter(|c| c.is_ascii_lowercase() || *c == '_').take(40);
+                return Err(format!("{status} {}", String::from_iter(code)).trim_end().to_owned());
+            }
         };
         let seconds =
             answer.expires_in.as_i64().or_else(|| answer.expires_in.as_str()?.parse().ok());

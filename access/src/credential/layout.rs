@@ -57,8 +57,11 @@ impl ForgeLayout {
             // The URL of a repository that has its project's name may leave the project out. That of an organisation at
             // `visualstudio.com` may name its only collection.
             (Kind::Azure, [above @ .., "_git", name]) => {
-                let short = above.strip_prefix(&["DefaultCollection"]);
-                let short = short.filter(|_| remote.host.ends_with(".visualstudio.com"));
+                let short = if remote.host.ends_with(".visualstudio.com") {
+                    above.strip_prefix(&["DefaultCollection"])
+                } else {
+                    None
+                };
                 let plain = ["_git", *name];
                 let named = [*name, "_git", *name];
                 [above]

@@ -292,8 +292,11 @@ impl IdentityStore {
         let document = self.document().await?;
         let Some(one) = document.best_match(tenant, remote, layouts) else { return Ok(None) };
         let is_app = matches!(one.given.kind, Kind::GithubApp { .. });
-        let owner = remote.path.trim_matches('/').split('/').next().filter(|_| is_app);
-        let owner = owner.unwrap_or_default().to_lowercase();
+        let owner = if is_app {
+            remote.path.trim_matches('/').split('/').next().unwrap_or_default().to_lowercase()
+        } else {
+            String::new()
+        };
         let port = remote.port.unwrap_or(0);
         Ok(Some(format!("{} {} {port} {owner}", one.id, one.changed_at.unix_timestamp_nanos())))
     }

@@ -154,8 +154,10 @@ impl Settings {
             Some(&names.groups)
         } else if unknown.roles && !escaped.is_empty() {
             Some(&names.roles)
+        } else if unknown.tenant {
+            names.tenant.as_deref()
         } else {
-            names.tenant.as_deref().filter(|_| unknown.tenant)
+            None
         }
     }
 

@@ -260,7 +260,11 @@ impl Proxy {
         ]);
         let caller = self.caller(&claims).map_err(|refusal| match refusal {
             TokenRefusal::Claim { claim, reason } => {
-                unusable(groups_header.filter(|_| claim == "groups").unwrap_or(user_header), reason)
+                let header = match groups_header {
+                    Some(header) if claim == "groups" => header,
+                    _ => user_header,
+                };
+                unusable(header, reason)
             }
             other => SignInError::from(other).into(),
         })?;

@@ -270,6 +270,10 @@ impl AttributeView {
         } else {
             reads(Reads::KNOWN_NAME).then(known_name)
         };
+        let sets = match &self.membership {
+            Some(membership) if reads(Reads::SETS) => Some(membership(repository)),
+            _ => None,
+        };
         Class {
             id: reads(Reads::ID).then_some(repository.id),
             tenant: reads(Reads::TENANT).then_some(repository.tenant),
@@ -278,7 +282,7 @@ impl AttributeView {
             public: reads(Reads::PUBLIC).then_some(repository.public),
             fork: reads(Reads::FORK).then_some(repository.fork),
             archived: reads(Reads::ARCHIVED).then_some(repository.archived),
-            sets: self.membership.as_ref().filter(|_| reads(Reads::SETS)).map(|of| of(repository)),
+            sets,
             topics: reads(Reads::TOPICS).then_some(repository.topics),
             description: reads(Reads::DESCRIPTION).then_some(repository.description),
             default_branch: reads(Reads::DEFAULT_BRANCH).then_some(repository.default_branch),

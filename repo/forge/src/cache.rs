@@ -129,7 +129,8 @@ impl ResponseCache {
     }
 
     fn store_for(&self, url: &Url) -> Option<&dyn ResponseStore> {
-        self.store.as_deref().filter(|_| lists_members(url))
+        let store = self.store.as_deref()?;
+        if lists_members(url) { Some(store) } else { None }
     }
 
     pub(crate) async fn load(&self, url: &Url, key: &Key) -> Option<CachedResponse> {

@@ -305,7 +305,7 @@ pub(crate) async fn gitlab_pushes(
         for one in page.entries {
             reading.add(one.project_id.to_string(), one.id, false, one.created_at);
         }
-        next = page.next.filter(|_| !is_old);
+        next = if is_old { None } else { page.next };
         if next.is_none() {
             break;
         }

@@ -296,8 +296,13 @@ impl Http {
     /// Reads a URL of the API, from the cache if the forge reports no change.
     pub async fn read(&self, url: &Url) -> Result<Option<Reply>, ForgeError> {
         // A cached page with a cursor could never lead to a page that was added after it.
-        let answers = self.answers.as_ref().filter(|_| !pages::has_cursor(url));
-        let kept = answers.map(|all| (all, cache::key(url, self.login.lock().as_ref())));
+        let kept = match &self.answers {
+            Some(all) if !pages::has_cursor(url) => {
+                let key = cache::key(url, self.login.lock().as_ref());
+                Some((all, key))
+            }
+            _ => None,
+        };
         let known = match &kept {
             Some((all, key)) => all.load(url, key).await,
             None => None,
@@ -306,7 +311,9 @@ impl Http {
         let Some(mut reply) = self.execute(Method::GET, url, None, tag).await? else {
             return Ok(None);
         };
-        if let Some(known) = known.filter(|_| reply.is_unchanged) {
+        if let Some(known) = known
+            && reply.is_unchanged
+        {
             reply.body = known.body;
             reply.headers.remove(LINK);
             reply.headers.extend(known.links.map(|links| (LINK, links)));

@@ -86,8 +86,12 @@ fn is_used_up(headers: &HeaderMap) -> Option<bool> {
 
 /// Returns the wait that a refusal names.
 pub(crate) fn named_wait(headers: &HeaderMap) -> Option<Duration> {
-    let reset = || until_reset(headers).filter(|_| is_used_up(headers).unwrap_or(true));
-    Some(retry_after(headers).or_else(reset)?.clamp(Duration::from_secs(1), LONGEST_PAUSE))
+    let wait = match retry_after(headers) {
+        Some(wait) => wait,
+        None if is_used_up(headers).unwrap_or(true) => until_reset(headers)?,
+        None => return None,
+    };
+    Some(wait.clamp(Duration::from_secs(1), LONGEST_PAUSE))
 }
 
 /// Returns how long a forge wants requests to pause.

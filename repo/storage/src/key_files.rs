@@ -151,8 +151,10 @@ pub(super) fn aws(
     if let Some(paths) = in_folder(get, [AWS_KEY, AWS_SECRET, AWS_TOKEN])? {
         return KeyFiles::open(paths, Box::new(aws_key_in_folder)).map(Some);
     }
-    let path = get("AWS_SHARED_CREDENTIALS_FILE");
-    let Some(path) = path.filter(|_| get(AWS_KEY).is_none()) else { return Ok(None) };
+    let Some(path) = get("AWS_SHARED_CREDENTIALS_FILE") else { return Ok(None) };
+    if get(AWS_KEY).is_some() {
+        return Ok(None);
+    }
     let profile = get("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
     let read = move |[text]: &[String; 1]| {
         aws_key(text, &profile).map(fixed).ok_or_else(|| {

@@ -70,7 +70,9 @@ impl ColdStorage {
             return Ok(answered);
         }
         let open = self.current_roll_call().await?;
-        if let Some(id) = open.filter(|_| open != answered) {
+        if let Some(id) = open
+            && open != answered
+        {
             let key = format!("{ROLL_CALL}/{id}.{}.{}", node.generation, node.name);
             self.calls.put_new(&key, &Bytes::from_static(b"running\n")).await?;
         }

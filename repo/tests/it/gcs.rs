@@ -164,7 +164,9 @@ fn in_parts(
             (200, String::new())
         }
         "POST" => {
-            if let Some((status, code)) = state.refusal.filter(|_| upload == 1) {
+            if let Some((status, code)) = state.refusal
+                && upload == 1
+            {
                 return (status, format!("<Error><Code>{code}</Code></Error>"));
             }
             let content = std::mem::take(&mut state.uploads[upload - 1]).into_values().flatten();

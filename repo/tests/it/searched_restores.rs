@@ -57,8 +57,10 @@ struct GatedStore {
 impl GatedStore {
     fn garbles(&self, location: &Path, range: &Range<u64>) -> bool {
         let mut garbled = self.garbled.lock().unwrap();
-        let is_of_shard = location.as_ref().starts_with("shards/");
-        let Some(sent) = garbled.as_mut().filter(|_| is_of_shard) else { return false };
+        let Some(sent) = garbled.as_mut() else { return false };
+        if !location.as_ref().starts_with("shards/") {
+            return false;
+        }
         let is_first = !sent
             .iter()
             .any(|(at, sent)| at == location && sent.start < range.end && range.start < sent.end);

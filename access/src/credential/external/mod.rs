@@ -57,7 +57,9 @@ impl SecretStores {
             SecretLocation::Aws { name, field } => self.aws.read(name, field.as_deref()).await,
         };
         let is_answer = !read.as_ref().is_err_and(|failure| failure.is_outage);
-        if let Some(key) = key_of(place).filter(|_| is_answer) {
+        if let Some(key) = key_of(place)
+            && is_answer
+        {
             let mut answers = self.answers.lock();
             if answers.get(&key).is_none_or(|(at, _)| *at <= asked) {
                 answers.insert(key, (asked, read.as_ref().ok().cloned()));

@@ -67,6 +67,6 @@ impl Catalog {
         let sql = "SELECT COUNT(*), MIN(ended_at) FROM codesearch_upkeep WHERE shard >= $1 AND shard < $2";
         let (count, ended): (i64, Option<OffsetDateTime>) =
             self.one("reading the last upkeep", sql, &[&start, &end]).await?;
-        Ok(ended.filter(|_| count == end - start))
+        if count == end - start { Ok(ended) } else { Ok(None) }
     }
 }

@@ -464,7 +464,10 @@ impl Pooled {
 
 impl Drop for Pooled {
     fn drop(&mut self) {
-        let Some(mut open) = self.open.take().filter(|_| !self.health.is_broken()) else { return };
+        let Some(mut open) = self.open.take() else { return };
+        if self.health.is_broken() {
+            return;
+        }
         if !self.health.is_busy() {
             return self.pool.offer(open, false);
         }

@@ -92,7 +92,7 @@ impl Rewinds {
             Ok(row) => {
                 let accepts_writes: bool = row.try_get(0)?;
                 let incarnation: Option<String> = row.try_get(1)?;
-                self.note_incarnation(incarnation.filter(|_| accepts_writes));
+                self.note_incarnation(if accepts_writes { incarnation } else { None });
                 Ok(accepts_writes)
             }
             Err(Error::Database(error))

@@ -131,7 +131,7 @@ fn resolve(
     let mut followed = current.at(own);
     followed.retain(|(at, entry)| entry.wanted && is_same_server(at, own));
     let is_taken = followed.iter().any(|(_, entry)| entry.is_on_host_of(own));
-    let moved_to = redirect.filter(|_| !is_taken).cloned();
+    let moved_to = if is_taken { None } else { redirect.cloned() };
     let target = moved_to.as_deref().and_then(place).unwrap_or_else(|| own.to_owned());
     let mut found = current.at(&target);
     if found.is_empty() {

@@ -376,7 +376,9 @@ impl Catalog {
         let mut links = self.account_links(&connection.tenant, &person.name).await?.into_iter();
         let link = links.find(|one| one.forge == forge);
         let readers = self.code_readers(connection.id).await?;
-        reader.name = reader.name.filter(|_| link.is_none());
+        if link.is_some() {
+            reader.name = None;
+        }
         let id = link.and_then(|link| link.account_id).unwrap_or_default();
         let logins = self.reader_lists.logins_of(connection.id, &id);
         for (forge_id, names) in readers {

@@ -22,7 +22,9 @@ impl Catalog {
     pub async fn token_lineage(&self, id: Uuid) -> Result<Option<Lineage>, CatalogError> {
         let mut chain = Vec::new();
         let mut next = Some(id);
-        while let Some(id) = next.filter(|_| chain.len() < MAX_LINEAGE) {
+        while let Some(id) = next
+            && chain.len() < MAX_LINEAGE
+        {
             let Some((token, origin)) = self.token_and_origin(id).await? else { break };
             let origin = match origin {
                 Some(origin) => origin,

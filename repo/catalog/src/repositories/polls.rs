@@ -57,6 +57,7 @@ impl Decoded for PollTarget {
         let has_failed: bool = row.get("has_failed")?;
         let updated_at: i64 = row.get("updated_at")?;
         let check_seconds: Option<u64> = row.get("check_seconds")?;
+        let last_error_code: Option<String> = row.get("last_error_code")?;
         Ok(Self {
             id: row.get("id")?,
             tenant: row.get("tenant")?,
@@ -64,11 +65,11 @@ impl Decoded for PollTarget {
             branches: parse_json("the branches", &row.get::<String>("branches")?)?,
             has_failed,
             has_redirect: row.get("has_redirect")?,
-            error_code: row.get::<Option<String>>("last_error_code")?.filter(|_| has_failed),
+            error_code: if has_failed { last_error_code } else { None },
             // A time in the future comes from a wrong clock.
             quiet_for: Duration::from_millis(u64::try_from(now() - updated_at).unwrap_or(0)),
             needs_polls: row.get("needs_polls")?,
-            check_interval: check_seconds.filter(|_| !has_failed).map(Duration::from_secs),
+            check_interval: if has_failed { None } else { check_seconds.map(Duration::from_secs) },
         })
     }
 }

@@ -224,7 +224,7 @@ async fn each_change_is_reported_with_its_record() {
     let databases = Databases::new().await;
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls) {
         let of_sqlite = url.expose().starts_with("sqlite:");
-        let others = OTHER_TYPES.iter().filter(|_| of_sqlite);
+        let others: &[_] = if of_sqlite { &OTHER_TYPES } else { &[] };
         for (tenant, statements, expected) in CHANGES.iter().chain(others) {
             let written = catalog.append_audit(&events(tenant, 10)).await.unwrap();
             for statement in *statements {

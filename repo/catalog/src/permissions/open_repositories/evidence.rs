@@ -104,8 +104,10 @@ impl Catalog {
             if new.is_empty() {
                 continue;
             }
-            for url in new.values().filter(|_| source == Source::Refusal) {
-                tracing::warn!(%url, "visitors no longer find a repository, because its host refuses git without a credential");
+            if source == Source::Refusal {
+                for url in new.values() {
+                    tracing::warn!(%url, "visitors no longer find a repository, because its host refuses git without a credential");
+                }
             }
             // A refusal during a long fetch outlasts the success of that fetch.
             let sql = "INSERT INTO codesearch_public_evidence AS e (tenant, url_key, url, source, seen_at) \

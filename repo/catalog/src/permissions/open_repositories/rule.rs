@@ -235,7 +235,8 @@ impl PublicFacts {
                 Fact::Listed { .. } | Fact::Indexed => {}
             }
         }
-        until.filter(|_| !is_listed_as_private(&facts))
+        let until = until?;
+        if is_listed_as_private(&facts) { None } else { Some(until) }
     }
 
     /// Returns the facts about the repository at a place: at its port, or over ssh.
@@ -252,7 +253,11 @@ impl PublicFacts {
     }
 
     fn valid_until(&self, record: &Evidence) -> Option<i64> {
-        self.end_of(record.seen_at).filter(|_| record.is(Source::Forge) || record.is(Source::Git))
+        if record.is(Source::Forge) || record.is(Source::Git) {
+            self.end_of(record.seen_at)
+        } else {
+            None
+        }
     }
 
     /// A time far in the future comes from a wrong clock, and proves nothing.

@@ -81,16 +81,19 @@ pub(super) fn derive(tables: &ReaderTables, rows: &Related<'_>) -> Derived {
         }
     }
     let by_forge = tables.is_by_forge();
-    let known = rows.present().filter(|_| by_forge).map(|(id, _)| id).collect();
+    let known = if by_forge { rows.present().map(|(id, _)| id).collect() } else { HashSet::new() };
     let mut readers = Permissions { by_forge, known, of, ..Permissions::default() };
     for (connection, _, one) in &rows.connected {
         let Some((issues, code)) = one.issues.zip(one.repository) else { continue };
         readers.issues.insert(issues, code);
         let branch = rows.repositories.get(&code).and_then(|row| row.default_branch.clone());
         readers.default_branches.extend(branch.map(|name| (code, name)));
-        let row = rows.get(code).filter(|_| one.wanted);
-        let source = row.map(|row| account_source(*connection, one, row, issues));
-        readers.accounts.extend(source.map(|source| (source, one.granted.code.members())));
+        if one.wanted
+            && let Some(row) = rows.get(code)
+        {
+            let source = account_source(*connection, one, row, issues);
+            readers.accounts.push((source, one.granted.code.members()));
+        }
     }
     // A connection without the forge's permissions may have added the same issues.
     for (id, code) in &readers.issues {
@@ -212,8 +215,10 @@ impl<'a> TrustedReaders<'a> {
     fn add_by_place(&mut self, rows: &Related<'_>, places: &HashMap<String, RestrictedPlaces>) {
         let public = rows.public();
         for (id, row) in rows.present() {
-            let places = places.get(&row.tenant).filter(|_| !self.of.contains_key(&id));
-            let Some(places) = places else { continue };
+            let Some(places) = places.get(&row.tenant) else { continue };
+            if self.of.contains_key(&id) {
+                continue;
+            }
             let Some(place) = row.governing_place(places) else { continue };
             let marks: &[(String, Restriction)] = match places.exact(&place) {
                 Some(exact) => std::slice::from_ref(exact),

@@ -223,7 +223,9 @@ impl Transaction<'_> {
             " AS valid_from FROM codesearch_connections o"
         );
         let connections: Vec<ConnectionRow> = self.all(ACTION, sql, &[&now()]).await?;
-        after = after.filter(|_| !known.has_other_expiry(&connections));
+        if after.is_some() && known.has_other_expiry(&connections) {
+            after = None;
+        }
         let mut rows = Rows { position, connections, ..Rows::default() };
         let sql = "SELECT stamp FROM codesearch_link_changes";
         rows.link_stamp = self.optional(ACTION, sql, &[]).await?;

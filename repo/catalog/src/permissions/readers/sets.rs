@@ -41,8 +41,10 @@ impl OwnLists {
         let parse =
             |list: &str| pool.of_logins(row.connection_id, list, row.account_ids.as_deref());
         let code = parse(row.readers.as_deref()?);
-        let issues = row.issue_readers.as_deref().filter(|_| row.issue_readers != row.readers);
-        let issues = issues.map_or_else(|| Arc::clone(&code), parse);
+        let issues = match row.issue_readers.as_deref() {
+            Some(list) if row.issue_readers != row.readers => parse(list),
+            _ => Arc::clone(&code),
+        };
         let pull_requests =
             row.pull_request_readers.as_deref().map_or_else(|| Arc::clone(&issues), parse);
         let mut lists = Self {

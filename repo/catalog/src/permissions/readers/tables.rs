@@ -184,7 +184,8 @@ impl ReaderTables {
     }
 
     pub(super) fn position(&self) -> Option<Position> {
-        self.position.filter(|_| self.loaded_at.is_some_and(|at| at.elapsed() < RELOAD_INTERVAL))
+        let is_recent = self.loaded_at.is_some_and(|at| at.elapsed() < RELOAD_INTERVAL);
+        if is_recent { self.position } else { None }
     }
 
     /// Returns the connections that unlisted repositories wait for. After a failure, the next attempt keeps its time.
@@ -462,9 +463,10 @@ impl ReaderTables {
         let mut followed = HashSet::new();
         let mut keys = BTreeSet::<&RowKey>::new();
         while let Some(link) = links.pop() {
-            let Some(rows) = self.linked.get(&link).filter(|_| followed.insert(link)) else {
+            let Some(rows) = self.linked.get(&link) else { continue };
+            if !followed.insert(link) {
                 continue;
-            };
+            }
             for key in rows {
                 if keys.insert(key.as_ref()) {
                     links.extend(self.links_of(key));

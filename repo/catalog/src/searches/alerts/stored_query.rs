@@ -16,7 +16,10 @@ pub(super) fn query_columns(query: &str) -> (&str, Option<&str>) {
 
 /// Reverses [`query_columns`]. An earlier release changes only the first column.
 pub(super) fn query_of(query: String, of_pull_requests: Option<String>) -> String {
-    of_pull_requests.filter(|_| query == PLACEHOLDER).unwrap_or_else(|| with_text_quoted(query))
+    match of_pull_requests {
+        Some(pull_request_query) if query == PLACEHOLDER => pull_request_query,
+        _ => with_text_quoted(query),
+    }
 }
 
 /// Quotes the terms that were text for the release that stored them.
