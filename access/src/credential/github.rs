@@ -44,7 +44,8 @@ impl Exchange {
     pub(super) async fn app_token(
         &self,
         credential: &Credential,
-        (app, api): (u64, &Url),
+        app: u64,
+        api: &Url,
         key: &Secret,
         path: &str,
     ) -> Result<Secret, String> {
@@ -167,7 +168,7 @@ mod tests {
             exchanged: None,
         };
         let exchange = Exchange::default();
-        let token = exchange.app_token(&credential, (1, &api), &key, "/old/app.git").await;
+        let token = exchange.app_token(&credential, 1, &api, &key, "/old/app.git").await;
         assert_eq!(token.unwrap().expose(), "ghs_16C7e42F292c6912E7");
     }
 }

@@ -346,7 +346,7 @@ impl IdentityStore {
                 LoginSecret::SshKey { key, known_hosts: known_hosts.clone() }
             }
             Kind::GithubApp { app_id, api_url } => {
-                let token = self.exchange.app_token(one, (*app_id, api_url), &secret, remote.path);
+                let token = self.exchange.app_token(one, *app_id, api_url, &secret, remote.path);
                 basic(None, token.await.map_err(failed)?)
             }
             Kind::OAuth { .. } => {

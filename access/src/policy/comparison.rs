@@ -96,7 +96,7 @@ impl<'a> Comparison<'a> {
             }
             for actions in &rule.actions {
                 for case in &mut cases {
-                    self.evaluate(case, rule, actions, (&all, others))?;
+                    self.evaluate(case, rule, actions, &all, others)?;
                 }
             }
         }
@@ -117,7 +117,7 @@ impl<'a> Comparison<'a> {
             for actions in rule.actions.iter().filter(|all| all.iter().any(|a| touched.contains(a)))
             {
                 for case in &mut cases {
-                    self.evaluate(case, rule, actions, (&matched, others))?;
+                    self.evaluate(case, rule, actions, &matched, others)?;
                 }
             }
         }
@@ -162,7 +162,8 @@ impl<'a> Comparison<'a> {
         case: &mut Case<'r>,
         rule: &'r Rule,
         actions: &'r [Action],
-        (wanted, others): (&[usize], &[Resource<'_>]),
+        wanted: &[usize],
+        others: &[Resource<'_>],
     ) -> Result<(), PolicyError> {
         // The rule was made from the first side that has it.
         let side = usize::from(!rule.sides[0]);

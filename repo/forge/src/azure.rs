@@ -186,7 +186,7 @@ impl Forge for Azure {
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
         // The organisation's policy "Allow public projects" overrules the visibility of its projects.
         let is_open = self.is_open(&repository.id);
-        public::visibility(&self.http, (repository, Visibility::Members), is_open).await
+        public::visibility(&self.http, repository, Visibility::Members, is_open).await
     }
 
     async fn readers(&self, _: &ListedRepository) -> Result<Readers, ForgeError> {

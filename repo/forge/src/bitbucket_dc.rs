@@ -112,7 +112,7 @@ impl Forge for BitbucketDc {
                 }
             }
         };
-        public::visibility(&self.http, (repository, Visibility::Members), is_open).await
+        public::visibility(&self.http, repository, Visibility::Members, is_open).await
     }
 
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {

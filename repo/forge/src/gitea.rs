@@ -308,7 +308,7 @@ impl Forge for Gitea {
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
         // With `REQUIRE_SIGNIN_VIEW`, public repositories are shown to everyone who is signed in.
         let is_open = public::has_entries(&self.http, &LIST, &[("limit", "1")]);
-        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, repository, Visibility::Accounts, is_open).await
     }
 
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {

@@ -258,7 +258,7 @@ impl Forge for Github {
         // In private mode, GitHub Enterprise Server shows public repositories to everyone who is signed in.
         let path = ["users", repository.name.split('/').next().unwrap_or_default()];
         let is_open = public::is_readable(&self.http, &path);
-        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, repository, Visibility::Accounts, is_open).await
     }
 
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {

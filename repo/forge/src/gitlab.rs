@@ -251,7 +251,7 @@ impl Forge for Gitlab {
         // A server that restricts the public level, or is behind a sign-in, treats public projects as internal ones.
         let path = ["projects", &repository.id];
         let is_open = public::is_readable(&self.http, &path);
-        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, repository, Visibility::Accounts, is_open).await
     }
 
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {

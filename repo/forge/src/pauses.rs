@@ -40,7 +40,8 @@ impl Pause {
 /// Waits until a refused request may be repeated. Returns false if it must fail instead.
 pub(crate) async fn wait(
     pauses: Option<&mpsc::Sender<Pause>>,
-    (wait, waited): (Duration, Duration),
+    wait: Duration,
+    waited: Duration,
     login: &Mutex<Option<Login>>,
 ) -> bool {
     let Some(pauses) = pauses else {

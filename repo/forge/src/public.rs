@@ -41,7 +41,8 @@ impl LastAnswer {
 /// Returns the repository's visibility, or `closed` if it is marked as public and the server does not count as open.
 pub(crate) async fn visibility(
     http: &Http,
-    (repository, closed): (&ListedRepository, Visibility),
+    repository: &ListedRepository,
+    closed: Visibility,
     answer: impl Future<Output = Result<bool, ForgeError>>,
 ) -> Visibility {
     // A client without a credential has already been shown the repository.

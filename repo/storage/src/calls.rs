@@ -82,7 +82,8 @@ pub(crate) enum Fault {
 impl Calls {
     pub(crate) fn new(
         store: Store,
-        (prefix, is_shared): (&str, bool),
+        prefix: &str,
+        is_shared: bool,
         limits: ColdLimits,
     ) -> Result<Self, ColdError> {
         let base = prefix.trim_matches('/').to_owned();

@@ -123,18 +123,15 @@ impl ColdStorage {
                 fence.position = top.next();
             }
         }
-        self.put_manifest(
-            &ColdManifest::fence(shard.into(), fence.position, writer),
-            (shard, epoch),
-        )
-        .await?;
+        self.put_manifest(&ColdManifest::fence(shard.into(), fence.position, writer), shard, epoch)
+            .await?;
         let listed = self.manifests(shard.into(), None).await?;
         if let Some(&(by, _)) = listed.last().filter(|(last, _)| *last > fence.position) {
             return Err(ColdError::Fenced { shard, epoch, by });
         }
         if let Some(found) = self.newest_of(shard.into(), &listed).await? {
             let adopted = found.adopted(fence.position.next(), writer);
-            self.put_manifest(&adopted, (shard, epoch)).await?;
+            self.put_manifest(&adopted, shard, epoch).await?;
             fence.position = adopted.position;
             fence.content = Some(adopted);
         }
@@ -240,7 +237,8 @@ impl ColdStorage {
     pub(crate) async fn put_manifest(
         &self,
         manifest: &ColdManifest,
-        (shard, epoch): (u32, u64),
+        shard: u32,
+        epoch: u64,
     ) -> Result<(), ColdError> {
         if self.create_manifest(manifest).await? {
             Ok(())

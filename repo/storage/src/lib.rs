@@ -140,7 +140,7 @@ impl ColdStorage {
         limits: ColdLimits,
     ) -> Result<Self, ColdError> {
         let (store, prefix) = open::store(config, &limits)?;
-        Ok(Self { calls: Arc::new(Calls::new(store, (&prefix, is_shared), limits)?) })
+        Ok(Self { calls: Arc::new(Calls::new(store, &prefix, is_shared, limits)?) })
     }
 
     /// Wraps an existing object store, so that tests can inject faults.
@@ -151,7 +151,7 @@ impl ColdStorage {
     ) -> Result<Self, ColdError> {
         let shown = store.to_string();
         let store = Store { shown, objects: store, multipart: None, folder: None };
-        Ok(Self { calls: Arc::new(Calls::new(store, (prefix, false), limits)?) })
+        Ok(Self { calls: Arc::new(Calls::new(store, prefix, false, limits)?) })
     }
 
     pub fn counts(&self) -> ColdCounts {

@@ -43,9 +43,9 @@ impl Calls {
         };
         let path = self.path(object.key)?;
         let begun = self.begin(store, object, &path).await?;
-        let parts = self.send_parts(store, (object, &path, &begun), sent).await;
+        let parts = self.send_parts(store, object, &path, &begun, sent).await;
         let done = match parts {
-            Ok(parts) => self.complete(store, (object, &path, &begun), parts).await,
+            Ok(parts) => self.complete(store, object, &path, &begun, parts).await,
             Err(error) => Err(error),
         };
         if done.is_err() && !self.can_continue(object, &path).await {
@@ -94,7 +94,9 @@ impl Calls {
     async fn send_parts(
         &self,
         store: &dyn MultipartStore,
-        (object, path, begun): (ObjectUpload<'_>, &Path, &PendingUpload),
+        object: ObjectUpload<'_>,
+        path: &Path,
+        begun: &PendingUpload,
         sent: impl Fn(u64),
     ) -> Result<Vec<PartId>, ColdError> {
         let key = object.key;
@@ -132,7 +134,9 @@ impl Calls {
     async fn complete(
         &self,
         store: &dyn MultipartStore,
-        (object, path, begun): (ObjectUpload<'_>, &Path, &PendingUpload),
+        object: ObjectUpload<'_>,
+        path: &Path,
+        begun: &PendingUpload,
         parts: Vec<PartId>,
     ) -> Result<(), ColdError> {
         let complete = || store.complete_multipart(path, &begun.upload, parts.clone());

@@ -54,7 +54,7 @@ impl ColdStorage {
         let bytes = object.bytes;
         blocking(move || create_sparse(&created, bytes)).await?;
         let (_running, has_ended) = watch::channel(false);
-        let file = SparseFile::new(&self.calls, (object.clone(), path.to_owned()), has_ended);
+        let file = SparseFile::new(&self.calls, object.clone(), path.to_owned(), has_ended);
         download(&file, None, Lane::Download, &|| {}).await
     }
 }
@@ -83,7 +83,7 @@ pub(crate) async fn download(
     let mut refetches = 0;
     loop {
         let (hasher, checksum) = Hasher::of(&file.object, xxh3);
-        let hasher = match fetch_parts(file, hasher, (lane, refetches > 0), report).await {
+        let hasher = match fetch_parts(file, hasher, lane, refetches > 0, report).await {
             Ok(hasher) => hasher,
             Err(error) if lane == Lane::Urgent => return Err(error),
             Err(error) => return Err(file.calls.cause(&file.object, error).await),
@@ -101,12 +101,13 @@ pub(crate) async fn download(
 async fn fetch_parts(
     file: &Arc<SparseFile>,
     mut hasher: Hasher,
-    (lane, mends): (Lane, bool),
+    lane: Lane,
+    mends: bool,
     report: &(dyn Fn() + Sync),
 ) -> Result<Hasher, ColdError> {
     let longest = if lane == Lane::Urgent { MAX_RANGE_BYTES } else { u64::MAX };
     let parts = file.calls.parts(file.object.bytes, longest);
-    let fetching = parts.map(|part| fetch_part(file, part, (lane, mends)));
+    let fetching = parts.map(|part| fetch_part(file, part, lane, mends));
     let mut parts = stream::iter(fetching).buffered(CONCURRENT_PARTS);
     while let Some(part) = parts.next().await {
         let part = part?;
@@ -120,7 +121,8 @@ async fn fetch_parts(
 async fn fetch_part(
     file: &Arc<SparseFile>,
     part: Range<u64>,
-    (lane, mends): (Lane, bool),
+    lane: Lane,
+    mends: bool,
 ) -> Result<Range<u64>, ColdError> {
     let admit = || file.calls.priority.admit_always(part.end - part.start);
     let ticket = (lane == Lane::Urgent).then(admit);

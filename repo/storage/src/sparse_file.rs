@@ -108,7 +108,8 @@ impl SparseFile {
     /// The file at `path` must have the length of `object`. Must be called in a runtime.
     pub(crate) fn new(
         calls: &Arc<Calls>,
-        (object, path): (ColdFile, PathBuf),
+        object: ColdFile,
+        path: PathBuf,
         has_ended: watch::Receiver<bool>,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {

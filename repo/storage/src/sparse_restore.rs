@@ -64,8 +64,8 @@ impl ColdStorage {
         let has_ended = watch::Sender::new(false);
         let mut files = Vec::new();
         for (name, object) in manifest.files() {
-            let place = (object.clone(), into.join(name));
-            files.push(SparseFile::new(&self.calls, place, has_ended.subscribe()));
+            let path = into.join(name);
+            files.push(SparseFile::new(&self.calls, object.clone(), path, has_ended.subscribe()));
         }
         let folder = into.to_owned();
         let files = blocking(move || {
@@ -101,7 +101,7 @@ impl SparseRestore {
                 small.push(Arc::clone(file));
             }
         }
-        self.settle_all(&small, (Lane::Urgent, SMALL_FILES_AT_ONCE), &|| {}).await
+        self.settle_all(&small, Lane::Urgent, SMALL_FILES_AT_ONCE, &|| {}).await
     }
 
     /// Returns the source of the bytes that are missing after [`Self::prepare_for_searches`], for the index.
@@ -155,13 +155,14 @@ impl SparseRestore {
         let report = || progress(total.saturating_sub(self.missing_bytes()), total);
         report();
         let at_once = self.calls.limits.files.max(1);
-        self.settle_all(&self.files, (Lane::Download, at_once), &report).await
+        self.settle_all(&self.files, Lane::Download, at_once, &report).await
     }
 
     async fn settle_all(
         &self,
         files: &[Arc<SparseFile>],
-        (lane, at_once): (Lane, usize),
+        lane: Lane,
+        at_once: usize,
         report: &(dyn Fn() + Sync),
     ) -> Result<(), ColdError> {
         let mut fetching = Vec::new();

@@ -87,7 +87,7 @@ impl ColdStorage {
         let at = fence.position.next();
         let manifest = ColdManifest::uploaded(shard.into(), at, fence.writer, generation, files)
             .with_checksums(checksums, fence.content.as_ref());
-        self.put_manifest(&manifest, (shard, epoch)).await?;
+        self.put_manifest(&manifest, shard, epoch).await?;
         fence.position = at;
         fence.content = Some(manifest.clone());
         fence.may_have_sent = false;

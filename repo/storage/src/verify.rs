@@ -71,7 +71,7 @@ impl ColdStorage {
         let positions = self.positions(place, None).await?;
         let mut lost = Vec::new();
         let (newest, named) =
-            self.verify_manifests(place, &positions, (&mut verified, &mut lost)).await?;
+            self.verify_manifests(place, &positions, &mut verified, &mut lost).await?;
         // List files after reading the manifests, as files are uploaded before their manifest.
         let listed = self.calls.list(&layout::files(place), None).await?;
         let stored: BTreeMap<&str, u64> =
@@ -89,7 +89,7 @@ impl ColdStorage {
             lost.extend(self.verify_contents(sound, read).await?);
         }
         for (by, error) in lost {
-            verified.problems.extend(self.problem(place, (by, error), newest).await?);
+            verified.problems.extend(self.problem(place, by, error, newest).await?);
         }
         verified.problems.sort();
         verified.problems.dedup();
@@ -110,7 +110,8 @@ impl ColdStorage {
         &self,
         place: ManifestScope,
         positions: &[Position],
-        (verified, lost): (&mut Verification, &mut Vec<(Position, ColdError)>),
+        verified: &mut Verification,
+        lost: &mut Vec<(Position, ColdError)>,
     ) -> Result<(Option<Position>, BTreeMap<String, ReferencedFile>), ColdError> {
         let reading = positions.iter().rev().copied().map(|at| async move {
             let read: Result<ColdManifest, ColdError> = self.read_manifest(place, at).await;
@@ -182,7 +183,8 @@ impl ColdStorage {
     async fn problem(
         &self,
         place: ManifestScope,
-        (by, error): (Position, ColdError),
+        by: Position,
+        error: ColdError,
         newest: Option<Position>,
     ) -> Result<Option<AuditProblem>, ColdError> {
         let (ColdError::Missing { key } | ColdError::Damaged { key, .. }) = &error else {

@@ -99,7 +99,7 @@ fn respond(request: &Request, body: Vec<u8>, state: &mut Bucket) -> Answer {
         ]
     };
     if let Some((key, query)) = request.target.split_once('?').filter(|(key, _)| !key.is_empty()) {
-        let (status, content) = in_parts(request, (key, query), body, state);
+        let (status, content) = in_parts(request, key, query, body, state);
         return (status, headers(), content.into_bytes());
     }
     let stored = state.objects.get(&request.target);
@@ -146,7 +146,8 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 
 fn in_parts(
     request: &Request,
-    (key, query): (&str, &str),
+    key: &str,
+    query: &str,
     body: Vec<u8>,
     state: &mut Bucket,
 ) -> (u16, String) {

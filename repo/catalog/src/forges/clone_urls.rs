@@ -13,7 +13,7 @@ use super::descriptions::topics as parsed;
 use crate::database::sql::{Sql, Transaction, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, json, placeholders};
 use crate::permissions::restrictions::places::family;
-use crate::permissions::restrictions::{forge_at, place_and_identity};
+use crate::permissions::restrictions::{ReportingForge, forge_at, place_and_identity};
 use crate::{Catalog, CatalogError};
 
 /// A repository as a connected forge describes it, whether or not it was added.
@@ -51,19 +51,19 @@ impl Transaction<'_> {
     /// Restricts the other places of a forge's repository like the place of its main URL, if it has readers.
     pub(crate) async fn restrict_other_places(
         &mut self,
-        (connection, forge): (Uuid, &str),
+        forge: ReportingForge<'_>,
         forge_id: &str,
     ) -> Result<(), CatalogError> {
         let action = "recording who may find repositories";
         let sql = "SELECT url, name, other_urls, (wanted OR readers <> '[]') FROM codesearch_connected \
              WHERE connection_id = $1 AND forge_id = $2 AND readers IS NOT NULL AND other_urls IS NOT NULL";
         let row: Option<(String, String, String, bool)> =
-            self.optional(action, sql, &[&connection, &forge_id]).await?;
+            self.optional(action, sql, &[&forge.connection, &forge_id]).await?;
         if let Some((url, name, other_urls, is_there)) = row
             && let Some((_, identity)) = place_and_identity(&url, &name, forge_id)
         {
             for place in other_places(&url, Some(&other_urls)) {
-                self.restrict((connection, forge), &place, &identity, is_there).await?;
+                self.restrict(forge, &place, &identity, is_there).await?;
             }
         }
         Ok(())
@@ -80,7 +80,8 @@ impl Catalog {
         all: &[(String, Vec<String>)],
     ) -> Result<(), CatalogError> {
         let action = "recording a forge's clone URLs";
-        let forge = forge_at(&connection.url);
+        let authority = forge_at(&connection.url);
+        let forge = ReportingForge { connection: connection.id, authority: &authority };
         for some in all.chunks(MAX_IDS_PER_STATEMENT) {
             let sql = format!(
                 "SELECT forge_id, COALESCE(other_urls, '[]') FROM codesearch_connected \
@@ -102,7 +103,7 @@ impl Catalog {
             for (forge_id, urls) in &changed {
                 let sql = "UPDATE codesearch_connected SET other_urls = $3 WHERE connection_id = $1 AND forge_id = $2";
                 tx.execute(action, sql, &[&connection.id, forge_id, &urls]).await?;
-                tx.restrict_other_places((connection.id, &forge), forge_id).await?;
+                tx.restrict_other_places(forge, forge_id).await?;
             }
             tx.commit().await?;
             self.readers_changed(connection.id).await?;

@@ -35,6 +35,14 @@ row! {
     }
 }
 
+/// The forge that reports a restriction.
+#[derive(Clone, Copy)]
+pub(crate) struct ReportingForge<'a> {
+    pub connection: Uuid,
+    /// Host and port, as returned by [`forge_at`].
+    pub authority: &'a str,
+}
+
 pub(crate) fn place_and_identity(
     url: &str,
     name: &str,
@@ -97,7 +105,7 @@ impl Transaction<'_> {
     /// exists on the forge; its identity then replaces that of an earlier repository with the same name.
     pub(crate) async fn restrict(
         &mut self,
-        (connection, forge): (Uuid, &str),
+        forge: ReportingForge<'_>,
         place: &str,
         identity: &str,
         is_there: bool,
@@ -109,8 +117,14 @@ impl Transaction<'_> {
              AND ($6 OR COALESCE(codesearch_restrictions.forge, excluded.forge) = excluded.forge) \
              THEN excluded.identity ELSE codesearch_restrictions.identity END, \
              forge = COALESCE(codesearch_restrictions.forge, excluded.forge)";
-        let values: Values =
-            &[&connection, &place, &identity, &is_there, &forge, &serves(forge, place)];
+        let values: Values = &[
+            &forge.connection,
+            &place,
+            &identity,
+            &is_there,
+            &forge.authority,
+            &serves(forge.authority, place),
+        ];
         self.execute(ACTION, sql, values).await.map(drop)
     }
 }
@@ -254,7 +268,7 @@ impl Catalog {
             if let Some(mark) = of_tenant.get_mut(&place) {
                 let is_connected = |of: &str| connected.contains(&(&*row.tenant, of.to_owned()));
                 if mark.moves_to(&forge, &place, is_connected) {
-                    self.transfer_restriction(&row.tenant, &place, (&mark.forge, &forge)).await?;
+                    self.transfer_restriction(&row.tenant, &place, &mark.forge, &forge).await?;
                     mark.forge = forge;
                 }
                 continue;
@@ -266,7 +280,8 @@ impl Catalog {
             let is_restricted =
                 tx.execute(ACTION, sql, &[&row.connection_id, &row.forge_id]).await? == 1;
             if is_restricted {
-                tx.restrict((row.connection_id, &forge), &place, &identity, false).await?;
+                let reporter = ReportingForge { connection: row.connection_id, authority: &forge };
+                tx.restrict(reporter, &place, &identity, false).await?;
             }
             tx.commit().await?;
             of_tenant.insert(place, Restriction { identity, forge });
@@ -278,7 +293,8 @@ impl Catalog {
         &self,
         tenant: &str,
         place: &str,
-        (from, to): (&str, &str),
+        from: &str,
+        to: &str,
     ) -> Result<(), CatalogError> {
         let sql = "UPDATE codesearch_restrictions SET forge = $4 \
              WHERE tenant = $1 AND place = $2 AND COALESCE(forge, '') = $3";

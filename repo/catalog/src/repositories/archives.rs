@@ -182,7 +182,7 @@ impl Catalog {
             tx.change_family(&family, Change::Archived).await?;
         }
         tx.request_job(id.0, JobKind::Sync).await?;
-        tx.record_transition(id.0, (from, to), (by, why)).await?;
+        tx.record_transition(id.0, from, to, by, why).await?;
         tx.commit().await?;
         Ok(Some(to))
     }
@@ -214,7 +214,7 @@ impl Catalog {
         tx.execute(action, sql, &[&id.0, &after.state.as_str(), &now()]).await?;
         tx.count_change(id.0).await?;
         tx.request_job(id.0, JobKind::Sync).await?;
-        tx.record_transition(id.0, (before.stage(), after.stage()), (by, why)).await?;
+        tx.record_transition(id.0, before.stage(), after.stage(), by, why).await?;
         tx.commit().await?;
         Ok(Some(after.stage()))
     }
@@ -239,8 +239,8 @@ impl Catalog {
              parts = 1, updated_at = $2 WHERE id = $1";
         tx.execute(action, sql, &[&id.0, &now()]).await?;
         tx.change_family(&family, Change::Archived).await?;
-        let to = (Stage::Archiving, Stage::Archived);
-        tx.record_transition(id.0, to, (None, "archived to cold storage")).await?;
+        let why = "archived to cold storage";
+        tx.record_transition(id.0, Stage::Archiving, Stage::Archived, None, why).await?;
         tx.commit().await?;
         Ok(true)
     }

@@ -64,7 +64,7 @@ impl Catalog {
                 if !Arc::ptr_eq(&counters, &last.counters) {
                     for (shard, now) in counters.iter() {
                         let before = last.counters.get(shard).copied().unwrap_or_default();
-                        self.follow_shard(*shard, (before, *now), shard_of).await?;
+                        self.follow_shard(*shard, before, *now, shard_of).await?;
                     }
                 }
                 last.loaded_at
@@ -101,7 +101,8 @@ impl Catalog {
     async fn follow_shard(
         &self,
         shard: u32,
-        (before, now): (Changes, Changes),
+        before: Changes,
+        now: Changes,
         shard_of: ShardOf<'_>,
     ) -> Result<(), CatalogError> {
         if before == now {

@@ -304,7 +304,7 @@ impl Catalog {
                 return Err(CatalogError::Transition { from: before.state, to });
             }
             let after = StageColumns { state: to, ..before };
-            tx.record_transition(id.0, (before.stage(), after.stage()), (None, why)).await?;
+            tx.record_transition(id.0, before.stage(), after.stage(), None, why).await?;
         }
         tx.execute(action, SET_STATE, &[&id.0, &to.as_str(), &now()]).await?;
         // Answers from copies name the repositories that have failed.
@@ -382,8 +382,8 @@ impl Catalog {
         tx.set_revisions(id.0, &facts.revisions).await?;
         if let Some(before) = tx.staged(id.0).await?.filter(|one| one.state == State::Indexing) {
             let after = StageColumns { state: State::Ready, ..before };
-            let stages = (before.stage(), after.stage());
-            tx.record_transition(id.0, stages, (None, "indexing finished")).await?;
+            let why = "indexing finished";
+            tx.record_transition(id.0, before.stage(), after.stage(), None, why).await?;
             if before.phase == Some(ArchivePhase::Restoring) {
                 let sql = "UPDATE codesearch_archives SET phase = 'restored', changed_at = $2 \
                      WHERE repository_id = $1 AND phase = 'restoring'";

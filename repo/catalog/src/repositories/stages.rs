@@ -88,8 +88,10 @@ impl Transaction<'_> {
     pub(crate) async fn record_transition(
         &mut self,
         id: Uuid,
-        (from, to): (Stage, Stage),
-        (by, why): (Option<&str>, &str),
+        from: Stage,
+        to: Stage,
+        by: Option<&str>,
+        why: &str,
     ) -> Result<(), CatalogError> {
         if from == to {
             return Ok(());

@@ -73,7 +73,8 @@ impl Push {
 /// Returns `(name, base, commit, is_new)` for each changed revision. If the repository's branch globs changed
 /// (`is_same_selection` is false), new revisions are skipped: they were selected, not pushed.
 pub(crate) fn changes<'a>(
-    (before, now): (&'a Revisions, &'a Revisions),
+    before: &'a Revisions,
+    now: &'a Revisions,
     default_branch: Option<&str>,
     is_same_selection: bool,
 ) -> Vec<(&'a str, Option<&'a str>, &'a str, bool)> {
@@ -138,7 +139,7 @@ impl Transaction<'_> {
         let is_pushed = may_queue && (before.is_some() || self.is_new_on_forge(id).await?);
         let before = before.unwrap_or_default();
         let pushes = if is_pushed {
-            changes((&before, &revisions), default_branch.as_deref(), is_same_selection)
+            changes(&before, &revisions, default_branch.as_deref(), is_same_selection)
         } else {
             Vec::new()
         };
@@ -285,7 +286,7 @@ mod tests {
                 UnindexedPullRequests { left_out: names(left_out), waiting: names(waiting) };
             let indexed = names(indexed).into_iter().map(|name| (name.clone(), name)).collect();
             let now = unindexed.added_to(indexed, before.as_ref());
-            let pushes = changes((before.as_ref().unwrap_or(&now), &now), None, true);
+            let pushes = changes(before.as_ref().unwrap_or(&now), &now, None, true);
             assert_eq!(pushes.iter().map(|push| push.0).collect::<String>(), queued);
             before = Some(now);
         }

@@ -39,7 +39,7 @@ impl Http {
         loop {
             let reply = self.attempt(method.clone(), url, body, tag).await;
             let Err(ForgeError::Limited { wait, .. }) = reply else { return reply };
-            if !pauses::wait(self.pauses.as_ref(), (wait, waited), &self.login).await {
+            if !pauses::wait(self.pauses.as_ref(), wait, waited, &self.login).await {
                 return reply;
             }
             waited += wait;

@@ -11,7 +11,7 @@ use crate::database::sql::{Sql, Transaction, Values, row};
 use crate::database::text::json;
 use crate::people::account_links::parse_ids;
 use crate::permissions::readers::lists::digest;
-use crate::permissions::restrictions::{ACTION, forge_at, place_and_identity};
+use crate::permissions::restrictions::{ACTION, ReportingForge, forge_at, place_and_identity};
 use crate::{Catalog, CatalogError, ForgeRepository, now};
 
 /// Longer lists are stored once, instead of in each repository's row.
@@ -116,7 +116,7 @@ impl Transaction<'_> {
     /// Stores a repository's description and restrictions. Without `readers`, a restricted one keeps its readers.
     async fn describe(
         &mut self,
-        (connection, forge): (Uuid, &str),
+        forge: ReportingForge<'_>,
         one: &ForgeRepository,
         is_pending: bool,
         readers: Option<Option<&str>>,
@@ -137,7 +137,7 @@ impl Transaction<'_> {
              request = codesearch_connected.request + CASE WHEN excluded.pending THEN 1 ELSE 0 END, \
              pending = codesearch_connected.pending OR excluded.pending RETURNING readers";
         let values: Values = &[
-            &connection,
+            &forge.connection,
             &one.forge_id,
             &one.name,
             &one.url,
@@ -161,8 +161,8 @@ impl Transaction<'_> {
         {
             // An empty list of readers means that the repository was deleted.
             let is_there = one.wanted || readers != "[]";
-            self.restrict((connection, forge), &place, &identity, is_there).await?;
-            self.restrict_other_places((connection, forge), one.forge_id.as_str()).await?;
+            self.restrict(forge, &place, &identity, is_there).await?;
+            self.restrict_other_places(forge, one.forge_id.as_str()).await?;
         }
         Ok(())
     }
@@ -300,7 +300,8 @@ impl Catalog {
     ) -> Result<HashSet<String>, CatalogError> {
         let sql = "SELECT url FROM codesearch_connections WHERE id = $1";
         let url: Option<String> = self.optional(ACTION, sql, &[&id]).await?;
-        let forge = url.map_or(String::new(), |url| forge_at(&url));
+        let authority = url.map_or(String::new(), |url| forge_at(&url));
+        let forge = ReportingForge { connection: id, authority: &authority };
         let mut superseded = HashSet::new();
         let mut has_changed = false;
         let mut tx = self.begin("recording a forge's repositories").await?;
@@ -323,7 +324,7 @@ impl Catalog {
             };
             if let Some((one, is_pending)) = *description {
                 let readers = lists.as_ref().map(|new| new.code.as_deref());
-                tx.describe((id, &forge), one, is_pending, readers).await?;
+                tx.describe(forge, one, is_pending, readers).await?;
                 has_changed = true;
             }
             if let Some(lists) = lists {
