@@ -100,7 +100,7 @@ impl RepoManager {
         let catalog =
             Catalog::open(&config.database, config.database_connections, config.max_events).await?;
         let is_emptied = is_emptied(&catalog, &config).await?;
-        if let Some(cluster) = config.cluster.as_ref().filter(|_| !is_emptied) {
+        if !is_emptied && let Some(cluster) = &config.cluster {
             let number_of = |id| index.number_of(id);
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }

@@ -84,14 +84,15 @@ pub(crate) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
 /// that one upload has both the code and the history of a push.
 pub(crate) async fn read_pushed(inner: &Inner, id: RepositoryId) {
     inner.schedule_commits(id);
-    let Some(shard) = inner.index.shard_of(id).ok().filter(|_| inner.cluster.is_some()) else {
+    if inner.cluster.is_none() {
         return;
-    };
+    }
+    let Ok(shard) = inner.index.shard_of(id) else { return };
     let is_on = shard.repository(id).is_some_and(|info| reads_commits(inner, &info));
-    let tips = shard.revisions(id).filter(|tips| !tips.is_empty());
-    let Some(tips) = tips.filter(|_| is_on) else {
+    if !is_on {
         return;
-    };
+    }
+    let Some(tips) = shard.revisions(id).filter(|tips| !tips.is_empty()) else { return };
     if inner.backlog.bulk.defers_history() && inner.backlog.first_commits.contains(id) {
         return;
     }
@@ -206,7 +207,7 @@ fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<Reposi
             let only = (updates.len() == 1).then(|| updates[0].repository.id);
             handle_failure(&inner.pauses, only, &error.into());
             // The repositories of a batch are tried again one by one, so that the failure of one spares the others.
-            ids.filter(|_| only.is_none()).collect()
+            if only.is_some() { Vec::new() } else { ids.collect() }
         }
     }
 }

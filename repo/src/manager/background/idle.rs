@@ -24,7 +24,10 @@ pub(super) async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
     let days = inner.catalog.days_with_running_nodes().await?;
     // Repositories that were last used on or before the resulting day are idle. That use may have been late in the day.
     let since = |idle: u32| {
-        let day = days.get(idle as usize).copied().filter(|_| idle > 0)?;
+        if idle == 0 {
+            return None;
+        }
+        let day = days.get(idle as usize).copied()?;
         Some(day.min(today() - i64::from(idle) - 1))
     };
     let Some(latest) = since(fewest) else { return Ok(()) };
@@ -118,9 +121,9 @@ impl Watches {
             }
             // The members of a set depend on the alert's owner.
             let is_plain = query.named_sets().is_empty();
-            match PreparedQuery::compile(&query).ok().filter(|_| is_plain) {
-                Some(prepared) => watches.queries.push(prepared),
-                None => watches.cover_all |= !keeps_text,
+            match PreparedQuery::compile(&query) {
+                Ok(prepared) if is_plain => watches.queries.push(prepared),
+                _ => watches.cover_all |= !keeps_text,
             }
         }
         watches

@@ -98,7 +98,9 @@ fn request_quiet_merge(inner: &Inner, schedule: &mut MergeSchedule) -> bool {
     }
     let now = SystemTime::now();
     let Some(number) = schedule.take_due(now) else { return false };
-    if let Some(shard) = inner.index.shard(number).filter(|_| inner.ownership.owns_shard(number)) {
+    if let Some(shard) = inner.index.shard(number)
+        && inner.ownership.owns_shard(number)
+    {
         // If the merge kills the node, it is not yet pending at the next start, and so would never be counted.
         inner.running.attempts.watch_maintenance(number);
         shard.request_quiet_merge(now);
@@ -255,7 +257,10 @@ fn most_crowded(shards: &[Arc<Shard>]) -> Option<u32> {
     let count = |shard: &Arc<Shard>| (shard.stats().segments_without_symbols, shard.number());
     let counts: Vec<(u64, u32)> = shards.iter().map(count).collect();
     let total: u64 = counts.iter().map(|(count, _)| count).sum();
-    counts.into_iter().max().map(|(_, number)| number).filter(|_| total >= MAX_NEW_SEGMENTS)
+    if total < MAX_NEW_SEGMENTS {
+        return None;
+    }
+    counts.into_iter().max().map(|(_, number)| number)
 }
 
 fn handle_failure(backlog: &Backlog, pauses: &Pauses, shutdown: &Shutdown, error: &ManagerError) {

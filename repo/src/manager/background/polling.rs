@@ -222,7 +222,8 @@ async fn poll_all(inner: &Arc<Inner>, targets: Vec<PollTarget>, silent: &mut Has
         let forges = Arc::clone(&forges);
         asking.spawn(async move {
             match poll(&inner, target, forges).await {
-                Ok(answers) => host.filter(|_| !answers),
+                Ok(true) => None,
+                Ok(false) => host,
                 Err(error) => {
                     tracing::warn!(repository = %id, %error, "cannot poll for new commits; will retry");
                     None

@@ -50,10 +50,10 @@ impl RepoManager {
     /// Starts to upload what cold storage has lost of an owned shard, because another node is about to download it.
     pub fn request_repair(&self, number: u32) {
         let inner = &self.inner;
-        let Some(cluster) = inner.cluster.as_ref().filter(|_| inner.ownership.owns_shard(number))
-        else {
+        let Some(cluster) = &inner.cluster else { return };
+        if !inner.ownership.owns_shard(number) {
             return;
-        };
+        }
         let Some((held, shard)) = cluster.held(number).zip(inner.index.shard(number)) else {
             return;
         };

@@ -132,7 +132,7 @@ impl Folders {
         request: u64,
         error: Option<String>,
     ) {
-        let shard = index.shard_of(id).ok().filter(|_| error.is_none());
+        let shard = if error.is_none() { index.shard_of(id).ok() } else { None };
         for folder in self.of(id) {
             let mut files = folder.files.lock();
             let mut versions = folder.versions.lock();

@@ -214,7 +214,7 @@ impl Indexer<'_> {
             }
             let progress = Progress::new(Phase::Listing, number as u64, Some(total), 0);
             self.inner.report(self.record.repository.id, progress);
-            let old = held.get(&revision.name).filter(|_| is_compared).map(String::as_str);
+            let old = if is_compared { held.get(&revision.name).map(String::as_str) } else { None };
             match self.change(pending.objects, revision, old, &mut notices) {
                 Ok(Some(mut change)) => {
                     if let Some((version, _)) = snapshots.get(&revision.name) {
@@ -266,9 +266,10 @@ impl Indexer<'_> {
                 None => shard.owners_file(repository.id),
             });
         }
-        let Some(target) = self.default_target(selected).filter(|_| !excluded.is_empty()) else {
+        if excluded.is_empty() {
             return Ok(None);
-        };
+        }
+        let Some(target) = self.default_target(selected) else { return Ok(None) };
         let mut reader = objects.reader();
         let stop = || self.cancelled();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
@@ -287,11 +288,11 @@ impl Indexer<'_> {
         notices: &mut Vec<String>,
     ) -> Result<ExclusionRules, GitError> {
         let mut rules = ExclusionRules::default();
-        let target = self.default_target(selected);
+        let Some(target) = self.default_target(selected) else { return Ok(rules) };
         // A working folder has the files that ripgrep searches.
-        let Some(target) = target.filter(|_| !self.fetched.mirror.is_of_folders()) else {
+        if self.fetched.mirror.is_of_folders() {
             return Ok(rules);
-        };
+        }
         let mut reader = objects.reader();
         let stop = || self.cancelled();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
@@ -404,7 +405,8 @@ impl Indexer<'_> {
             return Ok(Some(RevisionChange::Replace { name, commit: hex, files }));
         }
         let id = self.record.repository.id;
-        if let Some(from) = old.filter(|_| matches!(self.inner.max_commits.get(), Some(1..)))
+        if let Some(from) = old
+            && matches!(self.inner.max_commits.get(), Some(1..))
             && let Ok(before) = ObjectId::from_hex(from.as_bytes())
             && git::is_recent_ancestor(&mut trees, &before, commit)?
             && let Ok(shard) = self.inner.index.shard_of(id)

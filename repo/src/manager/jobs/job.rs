@@ -199,8 +199,8 @@ async fn record_failure(
     if error.is_fenced() {
         return Err(error);
     }
-    let low_space = inner.running.is_cancelled_for_space(id);
-    let low_space = inner.pauses.low_space().filter(|_| low_space && !inner.stopping());
+    let is_cancelled_for_space = inner.running.is_cancelled_for_space(id) && !inner.stopping();
+    let low_space = if is_cancelled_for_space { inner.pauses.low_space() } else { None };
     if low_space.is_none() && cancel.load(Ordering::Acquire) || !inner.ownership.owns_repository(id)
     {
         // The job was cancelled on purpose and stays in the catalog. It runs after a restart, moves to the shard's next
@@ -227,7 +227,7 @@ async fn record_failure(
         (job.attempts, Some(until))
     } else {
         let attempts = job.attempts + 1;
-        let wait = inner.config.retry.wait(attempts).filter(|_| !error.is_permanent());
+        let wait = if error.is_permanent() { None } else { inner.config.retry.wait(attempts) };
         // Removals, including the cleanup after archiving, are retried until they succeed.
         let has_to_end = job.kind == JobKind::Remove || archive == Some(ArchivePhase::Archived);
         let wait = wait.or(has_to_end.then_some(inner.config.retry.longest));

@@ -216,7 +216,10 @@ impl SyncJob<'_> {
                 "its remote cannot be fetched; what was fetched before is indexed meanwhile";
             self.index_stored(indexed, message).await?;
         }
-        Err(unrestored.filter(|_| error.is_permanent()).unwrap_or(error))
+        match unrestored {
+            Some(unrestored) if error.is_permanent() => Err(unrestored),
+            _ => Err(error),
+        }
     }
 
     /// Returns `None` if the index has the repository.

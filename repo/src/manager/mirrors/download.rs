@@ -93,11 +93,11 @@ impl MirrorBackup<'_> {
         });
         // The record was read before the manifest. An owner's mark is current only after it has also uploaded.
         let is_owner = self.inner.ownership.owns_repository(self.id);
-        let indexed_at = repository.indexed_at.filter(|_| !is_owner).map(millis);
+        let indexed_at = if is_owner { None } else { repository.indexed_at.map(millis) };
         let mark = |newest: &ColdManifest| Stored { indexed_at, ..Stored::of(newest) };
         let stored = || newest.and_then(|one| Some((one.files.clone()?, Some(mark(one)))));
         // The mirror in cold storage may be partly deleted once the history is archived.
-        let history = self.inner.history_bundle(id, archive.as_ref()).filter(|_| is_owner);
+        let history = if is_owner { self.inner.history_bundle(id, archive.as_ref()) } else { None };
         if newest.is_some() && !is_archived && history.is_none() {
             return Ok(stored());
         }
@@ -105,7 +105,7 @@ impl MirrorBackup<'_> {
         let home = self.inner.config.mirror_path(self.id);
         let is_needed = is_owner && (!home.exists() || marks::is_damaged(&home));
         let is_recorded = archive.is_some();
-        let bundle = archive.and_then(|archive| archive.bundle).filter(|_| is_needed);
+        let bundle = if is_needed { archive.and_then(|archive| archive.bundle) } else { None };
         if let Some(bundle) = history.or(bundle) {
             match self.wait(self.cold.read_archive(&bundle)) {
                 Err(ManagerError::Cold(error)) if error.is_lost() => {

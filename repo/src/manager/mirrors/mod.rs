@@ -104,8 +104,11 @@ pub(crate) fn assist(inner: &Arc<Inner>) {
 fn run_next(inner: &Inner) {
     // Passes wait in the queue until their shard is searched, and while the disk is full.
     let ready = |id, is_urgent| {
-        let role = role(inner, id).filter(|role| is_urgent || *role != Role::Successor);
-        role.filter(|_| inner.pauses.current().is_none())
+        let role = role(inner, id).filter(|role| is_urgent || *role != Role::Successor)?;
+        if inner.pauses.current().is_some() {
+            return None;
+        }
+        Some(role)
     };
     let Some((mut turn, role)) = inner.mirrors.take(ready, MAX_IDLE_WAIT) else { return };
     let id = turn.id;

@@ -46,8 +46,10 @@ impl Pass<'_> {
             verify(inner, id, &is_interrupted)?;
         }
         let stop = || self.is_cancelled();
-        let cold = inner.cluster.as_ref().filter(|_| inner.has_git());
-        let cold = cold.map(|cluster| &*cluster.config.cold);
+        let cold = match &inner.cluster {
+            Some(cluster) if inner.has_git() => Some(&*cluster.config.cold),
+            _ => None,
+        };
         let backup = cold.map(|cold| MirrorBackup { inner, cold, id, stop: &stop });
         if self.turn.needs.repair {
             inner.mirrors.note(id, |notes| notes.unchecked_uploads = 0);
@@ -55,7 +57,7 @@ impl Pass<'_> {
         let mut outcome = Ok(Outcome::Done);
         let mut is_complete = self.is_complete(&repository)?;
         let exchanges = backup.is_some() && (!is_complete || self.needs_exchange(&repository)?);
-        if let Some(backup) = backup.as_ref().filter(|_| exchanges) {
+        if exchanges && let Some(backup) = &backup {
             outcome = self.exchange(backup, &repository, &mut is_complete);
         }
         if !is_complete && inner.cluster.is_some() {
@@ -152,7 +154,10 @@ impl Pass<'_> {
         repository: &Repository,
     ) -> Result<Outcome, ManagerError> {
         let erased = erasure::run(self, repository);
-        let Some(backup) = backup.filter(|_| self.role == Role::Owner) else { return erased };
+        let Some(backup) = backup else { return erased };
+        if self.role != Role::Owner {
+            return erased;
+        }
         if marks::needs_full_bundle(&self.inner.config.mirror_path(repository.id))
             && self.exchange(backup, repository, &mut true)? != Outcome::Done
         {
@@ -256,8 +261,10 @@ impl Pass<'_> {
             }
         };
         if is_older(*is_complete) {
-            let lock = inner.mirrors.try_lock(id).filter(|_| self.role != Role::Leaving);
-            let Some(_lock) = lock else { return Ok(Outcome::Deferred) };
+            let Some(_lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
+            if self.role == Role::Leaving {
+                return Ok(Outcome::Deferred);
+            }
             // A job may have fetched before the lock was taken.
             let stop = || self.is_interrupted();
             let downloading = MirrorBackup { stop: &stop, ..*backup };
@@ -271,7 +278,8 @@ impl Pass<'_> {
             }
         }
         if uploads && (*is_complete || is_fetched()) {
-            let uploaded = backup.upload(repository, epoch, newest.as_ref().filter(|_| has_files));
+            let before = if has_files { newest.as_ref() } else { None };
+            let uploaded = backup.upload(repository, epoch, before);
             if let (Err(ManagerError::Git(GitError::Bundle { .. })), 0) =
                 (&uploaded, self.turn.failures)
             {

@@ -79,9 +79,9 @@ pub(crate) async fn collect(inner: &Inner, retired: &Retired) -> Result<bool, Ma
     }
     match verdict {
         Verdict::Removed | Verdict::Replaced => {
-            let cold = match inner.cluster.as_ref().filter(|_| is_mirror_folder(folder)) {
-                Some(cluster) => cluster.config.cold.clone(),
-                None => inner.archives()?,
+            let cold = match &inner.cluster {
+                Some(cluster) if is_mirror_folder(folder) => cluster.config.cold.clone(),
+                _ => inner.archives()?,
             };
             cold.collect_folder(folder).await?;
             if matches!(verdict, Verdict::Removed) && is_mirror_folder(folder) {

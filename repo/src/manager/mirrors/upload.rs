@@ -162,8 +162,10 @@ impl MirrorBackup<'_> {
         }
         let full_tips = if bundles.len() == 1 { Some(tips) } else { files.get(FULL_TIPS_FILE) };
         let tips = if bundles.len() > MAX_INCREMENTS {
-            let is_small = increments <= full.max(SMALL_INCREMENTS) / JOINED_PART;
-            let Some(full_tips) = full_tips.filter(|_| is_small) else { return Ok(plan) };
+            if increments > full.max(SMALL_INCREMENTS) / JOINED_PART {
+                return Ok(plan);
+            }
+            let Some(full_tips) = full_tips else { return Ok(plan) };
             bundles = Files::from_iter(bundles.pop_first());
             full_tips
         } else {
@@ -191,8 +193,10 @@ impl MirrorBackup<'_> {
     }
 
     pub(super) fn collect_garbage(&self, repository: &Repository) -> Result<(), ManagerError> {
-        let cluster = self.inner.cluster.as_ref().filter(|_| !repository.is_further_part());
-        let Some(cluster) = cluster else { return Ok(()) };
+        let Some(cluster) = &self.inner.cluster else { return Ok(()) };
+        if repository.is_further_part() {
+            return Ok(());
+        }
         // The newest manifest takes a listing and a read.
         self.inner.block_on(self.cold.pace_upkeep(2));
         if let Some(newest) = self.newest(repository)? {

@@ -244,8 +244,10 @@ pub(crate) async fn wait_until_stored(
 /// can fetch the missing commits from their remotes.
 pub(crate) async fn flush(inner: &Inner, shard: u32) {
     let ids = inner.mirrors.exchanging(inner.ownership.in_shard(shard));
-    let held = inner.cluster.as_ref().and_then(|cluster| cluster.held(shard));
-    let Some(held) = held.filter(|_| !ids.is_empty()) else { return };
+    if ids.is_empty() {
+        return;
+    }
+    let Some(held) = inner.cluster.as_ref().and_then(|cluster| cluster.held(shard)) else { return };
     let queue = inner.mirrors.clone();
     let pauses = inner.pauses.clone();
     let waiter = Arc::new(());

@@ -221,7 +221,8 @@ impl Operations<'_> {
         {
             repository.revisions =
                 held.into_iter().map(|(name, commit)| Revision { name, commit }).collect();
-        } else if let Some(commit) = revision.filter(|_| repository.state == State::Indexing)
+        } else if let Some(commit) = revision
+            && repository.state == State::Indexing
             && !repository.revisions.iter().any(|recorded| recorded.commit == commit)
             && let Some(held) = held()
             && let Some((name, commit)) = held.into_iter().find(|(_, held)| held == commit)

@@ -256,11 +256,11 @@ impl PushReader {
             Err(reason) => return Ok(unread(reason)),
         };
         let files = self.with_trees(|trees| {
-            let (mut old, mut new) = match base.filter(|_| self.pull_request.is_some()) {
-                Some(base) => {
+            let (mut old, mut new) = match base {
+                Some(base) if self.pull_request.is_some() => {
                     (pull_request_files(trees, base)?, pull_request_files(trees, commit)?)
                 }
-                None => changed_files(trees, base, commit)?,
+                _ => changed_files(trees, base, commit)?,
             };
             let excluded = self.excluded();
             old.retain(|file| !excluded.has(&file.path));
@@ -331,7 +331,9 @@ impl PushReader {
         for path in CodeOwners::PATHS {
             let is_changed =
                 files.new.iter().chain(&files.old).any(|file| file.path == path.as_bytes());
-            if let Some(file) = self.file_of_main(path, MAX_FILE_BYTES)?.filter(|_| !is_changed) {
+            if let Some(file) = self.file_of_main(path, MAX_FILE_BYTES)?
+                && !is_changed
+            {
                 files.old.push(file.clone());
                 files.new.push(file);
             }

@@ -187,7 +187,8 @@ impl Revisions<'_> {
     fn in_history(&self, name: &str) -> Result<Option<ObjectId>, ManagerError> {
         let tag =
             BString::from(format!("refs/tags/{}", name.strip_prefix("tags/").unwrap_or(name)));
-        let prefix = Prefix::from_hex(name).ok().filter(|_| name.len() >= MIN_ABBREVIATION);
+        let prefix =
+            if name.len() >= MIN_ABBREVIATION { Prefix::from_hex(name).ok() } else { None };
         let is_whole = prefix.is_some() && name.len() == self.objects.hash().len_in_hex();
         let branch =
             self.mirror.is_of_folders().then(|| BString::from(format!("refs/heads/{name}")));
@@ -231,7 +232,10 @@ pub(super) fn indexed<'r>(repository: Indexed<'r>, name: &str) -> Option<&'r Rev
         return repository.default_branch.map_or(revisions.first(), named);
     }
     named(name).or_else(|| {
-        let lower = Some(name.to_ascii_lowercase()).filter(|_| name.len() >= MIN_ABBREVIATION)?;
+        if name.len() < MIN_ABBREVIATION {
+            return None;
+        }
+        let lower = name.to_ascii_lowercase();
         revisions.iter().find(|revision| revision.commit.starts_with(&lower))
     })
 }

@@ -192,7 +192,10 @@ impl Parent {
         };
         let real = Path::new(path.url()).canonicalize();
         let is_above = real.is_ok_and(|real| real != found && real.starts_with(&found));
-        Location::parse(found.to_str()?).filter(|_| !is_above)
+        if is_above {
+            return None;
+        }
+        Location::parse(found.to_str()?)
     }
 }
 

@@ -326,7 +326,7 @@ pub(crate) async fn show_new(
         false
     };
     let mut last = inner.comparisons.last.lock().await;
-    let agreed = seen.filter(|_| agrees && rewinds == inner.catalog.rewinds());
+    let agreed = if agrees && rewinds == inner.catalog.rewinds() { seen } else { None };
     last.copies.insert(shard, ComparedCopy { seen, agreed, described });
     last.due.insert(shard);
     note_change(cluster, shard);

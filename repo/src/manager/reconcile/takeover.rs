@@ -260,7 +260,7 @@ async fn plan_work(
         }
         _ => {}
     }
-    if let Some(difference) = difference.filter(|_| !planned) {
+    if !planned && let Some(difference) = difference {
         let (kind, message) = match difference {
             Difference::Missing => {
                 (JobKind::Reindex, "the index does not hold it; it is indexed again")

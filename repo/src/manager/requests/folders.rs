@@ -195,8 +195,11 @@ impl RepoManager {
         let (generation, owners) = state.map_err(|error| UpdateError::Folder(error.to_string()))?;
         let current = || {
             let indexed =
-                folder.indexed_in(&shard).filter(|indexed| indexed.generation >= generation);
-            indexed.filter(|_| !as_default || self.is_default_folder(folder))
+                folder.indexed_in(&shard).filter(|indexed| indexed.generation >= generation)?;
+            if as_default && !self.is_default_folder(folder) {
+                return None;
+            }
+            Some(indexed)
         };
         if current().is_some_and(|indexed| {
             unchanged.is_some_and(|unchanged| Arc::ptr_eq(&unchanged, &indexed))

@@ -51,7 +51,7 @@ fn finding(failure: Option<&GitError>) -> Option<Source> {
 impl Inner {
     /// `None` if the tenant has no visitors.
     fn evidence_lifetime(&self, tenant: &str) -> Option<Duration> {
-        self.remotes.access.evidence_lifetime.filter(|_| tenant == DEFAULT_TENANT)
+        if tenant == DEFAULT_TENANT { self.remotes.access.evidence_lifetime } else { None }
     }
 
     /// Returns whether a refusal of git counts. Its record would let a later check open a repository that was never public.
@@ -69,8 +69,10 @@ impl Inner {
         failure: Option<&GitError>,
     ) -> Result<(), ManagerError> {
         // Without a credential, `ssh` uses the keys of the server's user.
-        let source = finding(failure).filter(|_| matches!(url, RemoteUrl::Http(_)));
-        let Some((lifetime, source)) = self.evidence_lifetime(tenant).zip(source) else {
+        if !matches!(url, RemoteUrl::Http(_)) {
+            return Ok(());
+        }
+        let Some((lifetime, source)) = self.evidence_lifetime(tenant).zip(finding(failure)) else {
             return Ok(());
         };
         if source == Source::Refusal {
@@ -149,7 +151,9 @@ impl Inner {
         let failure = self.remotes.caller(DEFAULT_TENANT, url).within_limit(None, ask).err();
         self.note_answer((DEFAULT_TENANT, url), started, failure.as_ref())?;
         let outage = failure.filter(|error| finding(Some(error)).is_none());
-        if let Some(error) = outage.as_ref().filter(|_| !self.stopping()) {
+        if let Some(error) = &outage
+            && !self.stopping()
+        {
             tracing::warn!(%error, "cannot check whether a repository is public; will retry");
         }
         Ok(outage.is_none())

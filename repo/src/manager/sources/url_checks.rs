@@ -157,8 +157,10 @@ impl<'a> ForgeUrl<'a> {
                 checked = Checked::RedirectEnded;
             }
             Ok(Reached { url, needs_credential }) => {
-                let target = Location::parse(url).filter(|_| has_moved(url));
-                check.moved_to = target.map(|target| target.url().to_owned());
+                check.moved_to = match Location::parse(url) {
+                    Some(target) if has_moved(url) => Some(target.url().to_owned()),
+                    _ => None,
+                };
                 check.needs_credential = match needs_credential {
                     Ok(needs) => Some(*needs),
                     // A round brings no contents, so the last answer still holds for those that are indexed.

@@ -246,7 +246,7 @@ impl MirrorQueue {
         let repository = &record.repository;
         let is_kept = !record.is_erased() && repository.state != State::Archived;
         let id = repository.id;
-        let indexed_at = repository.indexed_at.filter(|_| is_kept);
+        let indexed_at = if is_kept { repository.indexed_at } else { None };
         let mut entries = self.entries.lock();
         if entries.all.get(&id).and_then(|entry| entry.followed) != indexed_at {
             let entry = entries.all.entry(id).or_default();

@@ -25,14 +25,16 @@ impl Inner {
         let id = repository.id;
         let (is_running, progress) = self.running.status(id);
         repository.progress = progress;
-        repository.queue_position = queued.get(&id).copied().filter(|_| !is_running);
+        repository.queue_position = if is_running { None } else { queued.get(&id).copied() };
         let readiness = |pending: bool| match repository.indexed_at {
             Some(_) if !pending => Readiness::Ready,
             _ => Readiness::Pending,
         };
         // Only the shard's holders know of pending work. Other nodes report the work as done.
-        let shard =
-            self.index.shard_of(id).ok().filter(|_| self.ownership.check_readable(id).is_ok());
+        let shard = match self.index.shard_of(id) {
+            Ok(shard) if self.ownership.check_readable(id).is_ok() => Some(shard),
+            _ => None,
+        };
         let pending = |look: fn(&Shard, RepositoryId) -> bool| {
             shard.as_ref().is_some_and(|shard| look(shard, id))
         };

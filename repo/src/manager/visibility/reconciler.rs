@@ -221,9 +221,10 @@ impl Turn<'_> {
             reconciler.visibility.show(tenant, *id, Some(entry));
         };
         show();
-        let Some((info, texts)) = attributes_to_write(&shard, record).filter(|_| is_owner) else {
+        if !is_owner {
             return Ok(false);
-        };
+        }
+        let Some((info, texts)) = attributes_to_write(&shard, record) else { return Ok(false) };
         reconciler.retry_later(*id);
         if is_serving || is_takeover {
             let writer = Arc::clone(&shard);

@@ -96,10 +96,11 @@ impl RepoManager {
         repository: Repository,
         commits: BTreeSet<String>,
     ) -> Result<BTreeSet<String>, ManagerError> {
-        let tips = tips(&repository);
-        let Some(tip) = tips.first().filter(|_| !commits.is_empty()) else {
+        if commits.is_empty() {
             return Ok(BTreeSet::new());
-        };
+        }
+        let tips = tips(&repository);
+        let Some(tip) = tips.first() else { return Ok(BTreeSet::new()) };
         let reading = ReadRequest::new(&self.inner, repository, Some(tip.as_str()), b"")?;
         blocking::run("readable commits", move || {
             reading.with_trees(1, |_, revisions, _| {

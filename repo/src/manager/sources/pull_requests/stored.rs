@@ -82,7 +82,10 @@ impl Stored {
         self.has_unlisted = !listed.is_complete || open.len() > MAX_LISTED_PULL_REQUESTS;
         for (number, one) in open.into_iter().rev().take(MAX_LISTED_PULL_REQUESTS) {
             let is_indexed = self.entries.len() < max_indexed;
-            let before = known.remove(&number).filter(|_| is_indexed).unwrap_or_default();
+            let before = match known.remove(&number) {
+                Some(before) if is_indexed => before,
+                _ => Entry::default(),
+            };
             let mut entry = before.clone();
             entry.shown.number = number;
             entry.shown.title = one_line(&one.title, MAX_TITLE_CHARS);

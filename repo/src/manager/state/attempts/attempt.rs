@@ -64,7 +64,9 @@ impl<'a> Attempt<'a> {
             _shared,
             memory_watch,
         };
-        if let Some(id) = id.filter(|_| !is_cancelled()) {
+        if let Some(id) = id
+            && !is_cancelled()
+        {
             if attempt.is_alone() {
                 let work = work.names().0;
                 tracing::info!(repository = %id, work, "running alone, after kills during earlier attempts");
@@ -193,8 +195,8 @@ impl<'a> Attempt<'a> {
     /// Work goes on if it cannot be counted: no node takes it over without the catalog either.
     async fn count(&self, id: RepositoryId, before: Count, evidence: Evidence) {
         let count = before.next(evidence, self.inner.config.retry.attempts);
-        let catalog = self.inner.ownership.catalog_of(id).ok().filter(|_| !self.inner.stopping());
-        if let Some(catalog) = catalog
+        if let Ok(catalog) = self.inner.ownership.catalog_of(id)
+            && !self.inner.stopping()
             && let Err(error) = store(&catalog, (id, self.work), count).await
         {
             tracing::warn!(repository = %id, %error, "cannot count an attempt");
@@ -204,9 +206,9 @@ impl<'a> Attempt<'a> {
     /// Runs a step that waits for the network, and so may last until any kill. The attempt is not blamed for a kill
     /// meanwhile, unless the process grows.
     pub(crate) async fn download<T>(&self, step: impl Future<Output = T>) -> T {
-        let suspect = self.counted.lock().first().copied().filter(|_| self.is_alone());
-        let Some((((id, _), before), used)) = suspect.and_then(|one| Some((one, used_kib()?)))
-        else {
+        let suspect = self.counted.lock().first().copied();
+        let used = if suspect.is_some() && self.is_alone() { used_kib() } else { None };
+        let Some((((id, _), before), used)) = suspect.zip(used) else {
             return step.await;
         };
         self.stop_watching().await;
