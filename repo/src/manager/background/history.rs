@@ -167,7 +167,7 @@ impl HistoryReader<'_> {
         let (update, gaps) = match before.as_deref() {
             None => self.read_all(&objects, &commits, None)?,
             Some(before) if fills_gaps => self.read_all(&objects, &commits, Some(before))?,
-            Some(before) => self.read_new((&mirror, &objects), &commits, before)?,
+            Some(before) => self.read_new(&mirror, &objects, &commits, before)?,
         };
         Ok(Some((self.id, HistoryUpdate { commits, ..update }, gaps)))
     }
@@ -216,7 +216,7 @@ impl HistoryReader<'_> {
         let tips = object_ids(commits.values());
         let mut files = self.files(objects, &tips)?;
         files.retain(|file| before.is_none_or(|before| is_unknown(before, file)));
-        let (left, gaps) = add(&mut update, self.walk(objects, (&tips, &[]), files, last_changes)?);
+        let (left, gaps) = add(&mut update, self.walk(objects, &tips, &[], files, last_changes)?);
         update.complete = left.is_empty();
         Ok((update, gaps))
     }
@@ -225,7 +225,8 @@ impl HistoryReader<'_> {
     /// `before`.
     fn read_new(
         &self,
-        (mirror, objects): (&Mirror, &ObjectDb),
+        mirror: &Mirror,
+        objects: &ObjectDb,
         commits: &BTreeMap<String, String>,
         before: &History,
     ) -> Result<(HistoryUpdate, HistoryGaps), ManagerError> {
@@ -242,7 +243,7 @@ impl HistoryReader<'_> {
         }
         let files = files.into_iter().collect();
         let stored = Tips::stored(mirror);
-        let found = self.walk(objects, (&tips, &known), files, |trees, wanted, report| {
+        let found = self.walk(objects, &tips, &known, files, |trees, wanted, report| {
             new_changes(trees, wanted, &stored, report)
         })?;
         let (mut left, mut gaps) = add(&mut update, found);
@@ -252,7 +253,7 @@ impl HistoryReader<'_> {
             Some(known) => gaps = known.clone(),
             None if left.is_empty() => {}
             None => {
-                let found = self.walk(objects, (&tips, &[]), left, last_changes)?;
+                let found = self.walk(objects, &tips, &[], left, last_changes)?;
                 (left, gaps) = add(&mut update, found);
             }
         }
@@ -283,7 +284,8 @@ impl HistoryReader<'_> {
     fn walk(
         &self,
         objects: &ObjectDb,
-        (tips, known): (&[ObjectId], &[ObjectId]),
+        tips: &[ObjectId],
+        known: &[ObjectId],
         files: Vec<File>,
         find: impl FnOnce(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<LastChanges, GitError>,
     ) -> Result<LastChanges, ManagerError> {

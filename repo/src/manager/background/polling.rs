@@ -135,9 +135,10 @@ impl Poller {
         let new: Option<Vec<u32>> = new.map(|fence| fence.map(|fence| fence.shard)).collect();
         let targets = self.inner.catalog.poll_targets_in(new.as_deref()).await?;
         targets.iter().for_each(|target| self.note_place(target));
-        let now = (Instant::now(), now().unsigned_abs());
+        let at = Instant::now();
+        let wall_millis = now().unsigned_abs();
         for target in targets {
-            self.schedule.add(target.id, target.quiet_for, now);
+            self.schedule.add(target.id, target.quiet_for, at, wall_millis);
         }
         self.listed = served;
         Ok(())
@@ -347,7 +348,7 @@ async fn call_remote(
             return Ok(pull_requests::has_changed(&inner, mirror.as_ref(), &url)? || has_failed);
         }
         if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
-            return documents::has_changed(&inner, mirror.as_ref(), (&tenant, address));
+            return documents::has_changed(&inner, mirror.as_ref(), &tenant, address);
         }
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
         let temporary = inner.config.temporary_path();
@@ -364,7 +365,7 @@ async fn call_remote(
                     // A job may replace the mirror's refs at any time, so its stamp is taken first too.
                     let stamp = stamp.and_then(|stamp| stamp.with_mirror(mirror.path(), &branches));
                     let asked = git::has_changed(remote, &mirror, &branches, context);
-                    inner.note_poll(&tenant, (remote, context), asked.as_ref().err());
+                    inner.note_poll(&tenant, remote, context, asked.as_ref().err());
                     let has_changed = asked?;
                     if let (Some(stamp), false) = (stamp, has_changed) {
                         inner.polls.unchanged.lock().insert(id, stamp);

@@ -65,7 +65,8 @@ impl Folders {
     pub(crate) fn folder(
         &self,
         id: RepositoryId,
-        (root, branch): (&Path, String),
+        root: &Path,
+        branch: String,
         options: Options,
     ) -> Arc<WorkingFolder> {
         let mut groups = self.groups.lock();
@@ -168,7 +169,7 @@ impl Folders {
             max_watches: 0,
             skipped: own.skipped(),
         };
-        Ok(Some(self.folder(id, (Path::new(root), PLAIN_BRANCH.to_owned()), options)))
+        Ok(Some(self.folder(id, Path::new(root), PLAIN_BRANCH.to_owned(), options)))
     }
 
     /// Returns whether the files of a plain folder differ from the indexed ones. This blocks.
@@ -222,7 +223,7 @@ impl Folders {
                 continue;
             }
             let git = folder.git();
-            match folder.write((&mut mirror, git.as_ref()), self.max_file_bytes, context) {
+            match folder.write(&mut mirror, git.as_ref(), self.max_file_bytes, context) {
                 Ok(version) => written.push((folder, Arc::new(version))),
                 // The other folders of the repository do not depend on this one.
                 Err(error @ GitError::Unreadable { .. }) if plain.is_none() => {

@@ -284,17 +284,18 @@ impl WorkingFolder {
     /// Writes a snapshot, from the changes since the last one if the mirror still has that.
     pub(crate) fn write(
         &self,
-        (mirror, git): (&mut FolderMirror, Option<&LocalSource>),
+        mirror: &mut FolderMirror,
+        git: Option<&LocalSource>,
         max_file_bytes: u64,
         context: &FetchContext<'_>,
     ) -> Result<Version, GitError> {
         let written = self.versions.lock().written.clone();
         let base =
             written.filter(|last| mirror.commit_of(&self.branch) == Some(last.snapshot.commit));
-        match self.write_since(base.as_deref(), (mirror, git), max_file_bytes, context) {
+        match self.write_since(base.as_deref(), mirror, git, max_file_bytes, context) {
             // The repository has removed an object that the last snapshot borrowed.
             Err(GitError::Object { .. }) if base.is_some() => {
-                self.write_since(None, (mirror, git), max_file_bytes, context)
+                self.write_since(None, mirror, git, max_file_bytes, context)
             }
             written => written,
         }
@@ -303,7 +304,8 @@ impl WorkingFolder {
     fn write_since(
         &self,
         base: Option<&Version>,
-        (mirror, git): (&mut FolderMirror, Option<&LocalSource>),
+        mirror: &mut FolderMirror,
+        git: Option<&LocalSource>,
         max_file_bytes: u64,
         context: &FetchContext<'_>,
     ) -> Result<Version, GitError> {

@@ -34,7 +34,7 @@ pub(super) async fn archive(
     }
     let cold = inner.archives()?;
     let _lock = inner.lock_mirror(id, cancel).await?;
-    restore_mirror(inner, (&record, before), cancel).await?;
+    restore_mirror(inner, &record, before, cancel).await?;
     if !inner.config.mirror_path(id).exists() || is_damaged(&inner.config.mirror_path(id)) {
         let Some(checked) = resolve_before_fetch(inner, &record.repository, cancel).await? else {
             return Ok(());
@@ -116,7 +116,7 @@ impl MirrorBackup<'_> {
         let clone = self.temporary_folder("clone");
         remove_folder(&folder)?;
         remove_folder(&clone)?;
-        let archived = self.archive_in(record, &mirror, (&folder, &clone), cancel);
+        let archived = self.archive_in(record, &mirror, &folder, &clone, cancel);
         remove_folder(&folder)?;
         remove_folder(&clone)?;
         archived
@@ -126,7 +126,8 @@ impl MirrorBackup<'_> {
         &self,
         record: &Record,
         mirror: &Mirror,
-        (folder, clone): (&std::path::Path, &std::path::Path),
+        folder: &std::path::Path,
+        clone: &std::path::Path,
         cancel: &AtomicBool,
     ) -> Result<(String, u64), ManagerError> {
         copy_metadata_files(mirror, folder)?;

@@ -63,7 +63,8 @@ pub(super) async fn shrink_mirror(
 
 pub(super) async fn restore_mirror(
     inner: &Arc<Inner>,
-    (record, archive): (&Record, Option<&Archive>),
+    record: &Record,
+    archive: Option<&Archive>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let is_lost = record.repository.indexed_at.is_some()
@@ -212,7 +213,7 @@ async fn fetch_git(
             Ok(_) => inner.note_unchanged(id, stamp, &globs),
             Err(_) => git::remove_folder(&temporary)?,
         }
-        inner.note_fetch(&repository, (&remote, &context), fetched.as_ref().err())?;
+        inner.note_fetch(&repository, &remote, &context, fetched.as_ref().err())?;
         if let (RemoteUrl::Local(path), Ok(_)) = (&url, &fetched) {
             inner.block_on(inner.catalog.set_origin(id, git::cloned_from(path).as_ref()))?;
         }

@@ -38,8 +38,8 @@ pub(super) async fn begin(
     }
     commit_index::read_pushed(inner, id).await;
     if waits {
-        wait_for(inner, &backlog.maintenance, began, (&shard, id), Shard::symbols_pending).await;
-        wait_for(inner, &backlog.history, began, (&shard, id), Shard::history_pending).await;
+        wait_for(inner, &backlog.maintenance, began, &shard, id, Shard::symbols_pending).await;
+        wait_for(inner, &backlog.history, began, &shard, id, Shard::history_pending).await;
     }
     Ok(())
 }
@@ -48,7 +48,8 @@ async fn wait_for(
     inner: &Inner,
     queue: &WorkQueue,
     began: Instant,
-    (shard, id): (&Shard, RepositoryId),
+    shard: &Shard,
+    id: RepositoryId,
     is_pending: fn(&Shard, RepositoryId) -> bool,
 ) {
     loop {

@@ -26,7 +26,7 @@ pub(super) async fn archive(
 ) -> Result<(), ManagerError> {
     let id = job.repository;
     let Some(record) = inner.catalog.record(id).await? else { return Ok(()) };
-    match store_and_free(inner, (&record, before), cancel).await {
+    match store_and_free(inner, &record, before, cancel).await {
         Ok(()) => Ok(inner.ownership.catalog_of(id)?.archive_cleared(job).await?),
         Err(error) if error.is_fenced() || cancel.load(Ordering::Acquire) => Err(error),
         Err(error) => {
@@ -41,13 +41,14 @@ pub(super) async fn archive(
 
 async fn store_and_free(
     inner: &Arc<Inner>,
-    (record, before): (&Record, Option<&Archive>),
+    record: &Record,
+    before: Option<&Archive>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let id = record.repository.id;
     let cold = inner.archives()?;
     let lock = inner.lock_mirror(id, cancel).await?;
-    restore_mirror(inner, (record, before), cancel).await?;
+    restore_mirror(inner, record, before, cancel).await?;
     let incomplete = || ManagerError::MirrorPending { name: record.repository.name.clone() };
     if !has_mirror(inner, &record.repository).await? {
         return Err(incomplete());
@@ -72,7 +73,7 @@ async fn store_and_free(
     .await?;
     drop(lock);
     inner.backlog.commit_merges.wake();
-    mirrors::wait_until_stored(inner, (id, None), cancel).await?;
+    mirrors::wait_until_stored(inner, id, None, cancel).await?;
     // Recording again tells replicas of the upload.
     inner.ownership.catalog_of(id)?.set_history_archived(id, (&bundle, bytes)).await?;
     mirrors::retirement::retire_replaced(inner, id, &bundle).await?;

@@ -233,7 +233,8 @@ async fn record_failure(
         let wait = wait.or(has_to_end.then_some(inner.config.retry.longest));
         (attempts, wait.map(|wait| now() + duration_millis(wait)))
     };
-    record_error(inner, (job, archive), (code, &message), (attempts, next)).await?;
+    let failure = JobFailure { code, message: &message, attempts, next };
+    record_error(inner, job, archive, failure).await?;
     let kind = if waits_for_room { EventKind::Paused } else { EventKind::Failed };
     let hint = if can_sync { "; `repo sync` tries now" } else { "" };
     let again = next.map(|next| format!(" (next attempt at {}{hint})", rfc3339(next)));
@@ -276,8 +277,13 @@ async fn record_refusal(
     match refusal {
         Refusal::SetAside(message) => {
             tracing::error!(repository = %id, "{message}");
-            let error = (SET_ASIDE, message.as_str());
-            record_error(inner, (job, phase), error, (job.attempts + 1, None)).await?;
+            let failure = JobFailure {
+                code: SET_ASIDE,
+                message: &message,
+                attempts: job.attempts + 1,
+                next: None,
+            };
+            record_error(inner, job, phase, failure).await?;
             inner.ownership.event(id, EventKind::Failed, &message).await;
         }
         // The state stays, because most kills are not the repository's fault.
@@ -293,13 +299,23 @@ async fn record_refusal(
     Ok(())
 }
 
+#[derive(Clone, Copy)]
+struct JobFailure<'a> {
+    code: &'a str,
+    message: &'a str,
+    attempts: u32,
+    /// The time of the next attempt, if there is one.
+    next: Option<i64>,
+}
+
 /// Stores the error of a job with the time of its next attempt, and changes the repository's state.
 async fn record_error(
     inner: &Inner,
-    (job, archive): (&Job, Option<ArchivePhase>),
-    (code, message): (&str, &str),
-    (attempts, next): (u32, Option<i64>),
+    job: &Job,
+    archive: Option<ArchivePhase>,
+    failure: JobFailure<'_>,
 ) -> Result<(), ManagerError> {
+    let JobFailure { code, message, attempts, next } = failure;
     let id = job.repository;
     let catalog = inner.ownership.catalog_of(id)?;
     catalog.job_failed(job, attempts, (code, message), next).await?;

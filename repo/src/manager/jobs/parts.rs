@@ -205,7 +205,8 @@ impl Inner {
         &self,
         record: &Record,
         part: Option<Part>,
-        (kind, indexed): (JobKind, &BTreeMap<String, String>),
+        kind: JobKind,
+        indexed: &BTreeMap<String, String>,
     ) -> Option<PartLayout> {
         let part = part.filter(|part| part.number == 0)?;
         let own = self.index.number_of(record.repository.id);

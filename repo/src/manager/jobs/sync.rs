@@ -63,7 +63,7 @@ impl SyncJob<'_> {
         if job.kind == JobKind::Reindex && !facts.kind.is_read_from_disk() {
             verify_mirror(inner, id, cancel).await?;
         }
-        let restoring = restore_mirror(inner, (record, archive.as_ref()), cancel);
+        let restoring = restore_mirror(inner, record, archive.as_ref(), cancel);
         let unrestored = match attempt.download(restoring).await {
             Err(ManagerError::Cold(error))
                 if archive.as_ref().is_none_or(Archive::keeps_text) && !error.is_disk_full() =>
@@ -345,8 +345,8 @@ impl SyncJob<'_> {
         {
             tracing::warn!(repository = %id, %error, "cannot record the ancestors of a push");
         }
-        mirrors::wait_until_stored(inner, (id, upload), cancel).await?;
-        let parts = inner.parts_of(&record, outcome.part, (job.kind, &revisions));
+        mirrors::wait_until_stored(inner, id, upload, cancel).await?;
+        let parts = inner.parts_of(&record, outcome.part, job.kind, &revisions);
         if record.repository.indexed_at.is_some()
             && revisions != revisions_of(&record.repository.revisions)
         {

@@ -54,7 +54,7 @@ pub(crate) async fn record(
         let mut trees = Trees::new(&mut reader, usize::MAX, &|| false);
         for (former, commit) in moved {
             let known = all.get(&former).cloned().unwrap_or_default();
-            let common = |other: &str| common_ancestor(&mut trees, (&commit, other), until);
+            let common = |other: &str| common_ancestor(&mut trees, &commit, other, until);
             let ancestors = after_push(known, former, common)?;
             all.insert(commit, ancestors);
         }
@@ -85,7 +85,8 @@ fn after_push(
 
 fn common_ancestor(
     trees: &mut Trees<'_, '_>,
-    (one, other): (&str, &str),
+    one: &str,
+    other: &str,
     until: Instant,
 ) -> Result<Option<String>, GitError> {
     let (Ok(one), Ok(other)) = (one.parse::<ObjectId>(), other.parse::<ObjectId>()) else {

@@ -59,7 +59,7 @@ impl MirrorBackup<'_> {
         let new = self.temporary_folder("restored");
         let remove = || [&folder, &new].into_iter().try_for_each(|path| remove_folder(path));
         remove()?;
-        let downloaded = self.download_files((&files, stored.as_ref()), &folder, &new);
+        let downloaded = self.download_files(&files, stored.as_ref(), &folder, &new);
         self.inner.mirrors.large_downloads.lock().remove(&self.id);
         remove()?;
         let reason = match downloaded {
@@ -144,7 +144,8 @@ impl MirrorBackup<'_> {
 
     fn download_files(
         &self,
-        (files, stored): (&Files, Option<&Stored>),
+        files: &Files,
+        stored: Option<&Stored>,
         folder: &Path,
         new: &Path,
     ) -> Result<(), ManagerError> {
@@ -167,7 +168,7 @@ impl MirrorBackup<'_> {
         });
         if let (Some(mirror), Some(present)) = (&existing, present) {
             mirror.remove_leftovers()?;
-            match self.add_bundles(mirror, (files, present), folder) {
+            match self.add_bundles(mirror, files, present, folder) {
                 // The mirror lacks objects that the new bundles build on.
                 Err(ManagerError::Git(GitError::Bundle { .. })) => {}
                 added => {
@@ -183,7 +184,7 @@ impl MirrorBackup<'_> {
             }
         }
         let new = Mirror::create_like(new, &metadata)?;
-        self.add_bundles(&new, (files, 0), folder)?;
+        self.add_bundles(&new, files, 0, folder)?;
         if let Some(mirror) = &existing {
             mirror.replace_objects(&new, || adopt_refs(mirror, &metadata, &refs))?;
             marks::set_downloaded(&home, stored)?;
@@ -210,7 +211,8 @@ impl MirrorBackup<'_> {
     fn add_bundles(
         &self,
         mirror: &Mirror,
-        (files, present): (&Files, usize),
+        files: &Files,
+        present: usize,
         folder: &Path,
     ) -> Result<(), ManagerError> {
         if bundles(files).skip(present).map(|(_, file)| file.bytes).sum::<u64>() > LARGE_DOWNLOAD {

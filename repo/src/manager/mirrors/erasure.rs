@@ -52,7 +52,7 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
         let git = inner.git(&stop);
         let added = before.and_then(|before| before.sum).map(|before| sum.wrapping_sub(before));
         let is_clean = || -> Result<bool, GitError> {
-            Ok(added.is_some() && added == sum_of_pushes(pass, &git, &mirror, (&tips, &former))?
+            Ok(added.is_some() && added == sum_of_pushes(pass, &git, &mirror, &tips, &former)?
                 || git.count_reachable(&mirror, &tips)? >= count)
         };
         match is_clean() {
@@ -90,7 +90,8 @@ fn sum_of_pushes(
     pass: &Pass<'_>,
     git: &Git<'_>,
     mirror: &Mirror,
-    (tips, former): (&[ObjectId], &[ObjectId]),
+    tips: &[ObjectId],
+    former: &[ObjectId],
 ) -> Result<Option<u64>, GitError> {
     let objects = mirror.objects(1)?;
     if !former.iter().all(|id| objects.has(id)) || git.reaches_more(mirror, (former, tips))? {

@@ -57,7 +57,7 @@ impl MirrorBackup<'_> {
         });
         let folder = self.temporary_folder("bundle");
         remove_folder(&folder)?;
-        let uploaded = self.upload_from((repository, &mirror), &folder, epoch, before);
+        let uploaded = self.upload_from(repository, &mirror, &folder, epoch, before);
         remove_folder(&folder)?;
         let uploaded = uploaded?;
         // The mark comes last, so that a failure or a kill repeats the request.
@@ -86,7 +86,8 @@ impl MirrorBackup<'_> {
 
     fn upload_from(
         &self,
-        (repository, mirror): (&Repository, &Mirror),
+        repository: &Repository,
+        mirror: &Mirror,
         folder: &Path,
         epoch: u64,
         before: Option<&ColdManifest>,

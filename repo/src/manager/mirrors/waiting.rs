@@ -34,7 +34,8 @@ impl Inner {
     /// the owner's fetch continues.
     pub(crate) fn open_mirror(
         &self,
-        (id, name): (RepositoryId, &str),
+        id: RepositoryId,
+        name: &str,
         commits: &[ObjectId],
     ) -> Result<(Mirror, ObjectDb), ManagerError> {
         let began = Instant::now();
@@ -52,10 +53,11 @@ impl Inner {
     /// Like [`Self::open_mirror`], but in a cluster also opens a mirror that still lacks some of the commits.
     pub(crate) fn open_partial_mirror(
         &self,
-        (id, name): (RepositoryId, &str),
+        id: RepositoryId,
+        name: &str,
         commits: &[ObjectId],
     ) -> Result<(Mirror, ObjectDb), ManagerError> {
-        match self.open_mirror((id, name), commits) {
+        match self.open_mirror(id, name, commits) {
             Err(error @ ManagerError::MirrorPending { .. }) if self.cluster.is_some() => {
                 self.open_complete(id, &[])?.ok_or(error)
             }
@@ -83,7 +85,7 @@ impl Inner {
     fn wait_for_pass(&self, id: RepositoryId, began: Instant, timeout: Duration) {
         if let Some(asked) = self.mirrors.request_for_read(id) {
             let stop = || began.elapsed() >= timeout || self.is_mirror_far_off(id, began);
-            self.mirrors.wait((id, asked), stop);
+            self.mirrors.wait(id, asked, stop);
         }
     }
 
@@ -199,7 +201,8 @@ impl Inner {
 /// early if an upload fails, so that indexing continues during an outage.
 pub(crate) async fn wait_until_stored(
     inner: &Arc<Inner>,
-    (id, asked): (RepositoryId, Option<Instant>),
+    id: RepositoryId,
+    asked: Option<Instant>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let Some(cluster) = &inner.cluster else { return Ok(()) };
@@ -218,7 +221,7 @@ pub(crate) async fn wait_until_stored(
         let Some(asked) = asked else { return Ok(None) };
         let queue = inner.mirrors.clone();
         let stop = stop.clone();
-        blocking::run("wait-for-upload", move || Ok(queue.wait((id, asked), stop))).await
+        blocking::run("wait-for-upload", move || Ok(queue.wait(id, asked, stop))).await
     };
     let stopped = async {
         while !stop() {
@@ -263,10 +266,10 @@ pub(crate) async fn flush(inner: &Inner, shard: u32) {
                 || !catalog.is_available()
                 || waiters.strong_count() == 0
         };
-        let asked: Vec<_> = ids.into_iter().map(|id| (id, queue.request_now(id))).collect();
+        let requests: Vec<_> = ids.into_iter().map(|id| (id, queue.request_now(id))).collect();
         let mut has_all = true;
-        for pass in asked {
-            match queue.wait(pass, stop) {
+        for (id, asked) in requests {
+            match queue.wait(id, asked, stop) {
                 Some(Outcome::Unavailable) => return Ok(false),
                 None | Some(Outcome::Failed) => has_all = false,
                 Some(Outcome::Done | Outcome::Behind | Outcome::Deferred) => {}

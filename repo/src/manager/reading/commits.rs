@@ -125,7 +125,7 @@ impl Operations<'_> {
                     Some(base) => Some(base),
                     None => first_parent(trees, revisions, at.commit)?,
                 };
-                let diff = diff(trees, (at.commit, base), &reading.path, &wanted, with_patches)?;
+                let diff = diff(trees, at.commit, base, &reading.path, &wanted, with_patches)?;
                 if diff.file_count == 0 {
                     reading.require_path(trees, &at, base)?;
                 }
@@ -162,7 +162,8 @@ fn first_parent(
 
 fn diff(
     trees: &mut Trees<'_, '_>,
-    (commit, base): (ObjectId, Option<ObjectId>),
+    commit: ObjectId,
+    base: Option<ObjectId>,
     path: &[u8],
     wanted: &Comparison,
     with_patches: bool,

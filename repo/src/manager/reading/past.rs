@@ -82,7 +82,7 @@ impl RevisionSource for Mirrors {
             let objects = mirror.objects(1).map_err(explain)?;
             (mirror, objects)
         } else {
-            inner.open_partial_mirror((repository.id, &repository.name), &tips).map_err(explain)?
+            inner.open_partial_mirror(repository.id, &repository.name, &tips).map_err(explain)?
         };
         let objects = objects.with_commit_table(&mirror);
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });

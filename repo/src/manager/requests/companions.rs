@@ -41,7 +41,7 @@ impl RepoManager {
             self.inner.changed(&repaired).await?;
         }
         let operations = self.for_tenant(&tenant);
-        let id = operations.add_internal(id, (&code.name, url.clone()), branches).await?;
+        let id = operations.add_internal(id, &code.name, url.clone(), branches).await?;
         let Repository { name, public, fork, archived, topics, description, .. } = code.clone();
         operations
             .describe(id, ForgeFacts { name, url, public, fork, archived, topics, description })

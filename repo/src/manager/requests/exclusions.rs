@@ -110,7 +110,7 @@ fn list(
     let (names, commits): (Vec<&String>, Vec<ObjectId>) = revisions
         .filter_map(|one| Some((&one.name, ObjectId::from_hex(one.commit.as_bytes()).ok()?)))
         .unzip();
-    let (_, objects) = inner.open_mirror((repository.id, &repository.name), &commits)?;
+    let (_, objects) = inner.open_mirror(repository.id, &repository.name, &commits)?;
     let mut reader = objects.reader();
     let stop = || inner.stopping();
     let mut trees = Trees::new(&mut reader, inner.config.git.max_files, &stop);

@@ -142,12 +142,12 @@ impl RepoManager {
     ) -> Result<Arc<WorkingFolder>, ManagerError> {
         let url = StoredUrl::WorkingFolders { name }.to_string();
         let id = self.index().new_id(DEFAULT_TENANT, name);
-        let id = self.for_tenant(DEFAULT_TENANT).add_internal(id, (name, url), &BRANCHES).await?;
+        let id = self.for_tenant(DEFAULT_TENANT).add_internal(id, name, url, &BRANCHES).await?;
         let label = root.file_name().unwrap_or_default().to_string_lossy();
         let label: String =
             label.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).take(40).collect();
         let hash = xxh3_64(root.as_os_str().as_encoded_bytes()) >> 24;
-        Ok(self.inner.folders.folder(id, (root, format!("{ON_DISK}{label}-{hash:010x}")), options))
+        Ok(self.inner.folders.folder(id, root, format!("{ON_DISK}{label}-{hash:010x}"), options))
     }
 
     /// Returns whether searches and reads of a folder's repository get this folder, also after the jobs that are due.

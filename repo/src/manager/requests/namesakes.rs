@@ -124,7 +124,7 @@ impl Operations<'_> {
             return Ok(beside(Some(same)));
         }
         let deadline = Instant::now() + MAX_TIME;
-        let lineage = inner.lineage((tenant, &url), None, deadline).await?;
+        let lineage = inner.lineage(tenant, &url, None, deadline).await?;
         let root = match lineage {
             Lineage::Known { root, .. } => root,
             Lineage::Empty => return Ok(apart),
@@ -132,7 +132,7 @@ impl Operations<'_> {
             Lineage::Unknown => return Ok(beside(namesakes.first())),
         };
         for namesake in &namesakes {
-            let other = inner.lineage((tenant, &namesake.url), Some(namesake.id), deadline).await?;
+            let other = inner.lineage(tenant, &namesake.url, Some(namesake.id), deadline).await?;
             if lineage.is_related(other) {
                 return Ok(beside(Some(namesake)));
             }
@@ -160,7 +160,8 @@ impl Inner {
     /// `id` names the repository if it was added before, and so may have a mirror on this node.
     async fn lineage(
         self: &Arc<Self>,
-        (tenant, url): (&str, &str),
+        tenant: &str,
+        url: &str,
         id: Option<RepositoryId>,
         deadline: Instant,
     ) -> Result<Lineage, ManagerError> {
@@ -174,7 +175,7 @@ impl Inner {
         }
         let inner = Arc::clone(self);
         blocking::run("read-lineage", move || {
-            let read = inner.read_lineage((&key.0, &key.1), id, deadline);
+            let read = inner.read_lineage(&key.0, &key.1, id, deadline);
             // A repository that cannot be read is added all the same, and its job reports the reason.
             let lineage = read.unwrap_or_else(|error| {
                 tracing::debug!(%error, "cannot compare a repository with its namesakes");
@@ -191,7 +192,8 @@ impl Inner {
 
     fn read_lineage(
         &self,
-        (tenant, url): (&str, &str),
+        tenant: &str,
+        url: &str,
         id: Option<RepositoryId>,
         deadline: Instant,
     ) -> Result<Lineage, ManagerError> {

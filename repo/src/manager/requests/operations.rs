@@ -167,14 +167,15 @@ impl<'a> Operations<'a> {
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
         let url = StoredUrl::Documents { address }.to_string();
-        self.add_internal(id, (name, url), branches).await
+        self.add_internal(id, name, url, branches).await
     }
 
     /// Adds a repository with a URL that users cannot give.
     pub(super) async fn add_internal(
         &self,
         id: RepositoryId,
-        (name, url): (&str, String),
+        name: &str,
+        url: String,
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
         self.manager.check_running()?;

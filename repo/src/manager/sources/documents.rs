@@ -84,7 +84,8 @@ pub(crate) fn join_packs(
 pub(crate) fn has_changed(
     inner: &Inner,
     mirror: Option<&Mirror>,
-    (tenant, address): (&str, &str),
+    tenant: &str,
+    address: &str,
 ) -> Result<bool, ManagerError> {
     // A missing mirror is still being restored from cold storage.
     let Some(mirror) = mirror else { return Ok(false) };

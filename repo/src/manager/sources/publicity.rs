@@ -64,7 +64,8 @@ impl Inner {
     /// Records the outcome of a request without a credential. Blocks.
     fn note_answer(
         &self,
-        (tenant, url): (&str, &RemoteUrl),
+        tenant: &str,
+        url: &RemoteUrl,
         started: Instant,
         failure: Option<&GitError>,
     ) -> Result<(), ManagerError> {
@@ -94,11 +95,12 @@ impl Inner {
     pub(crate) fn note_poll(
         &self,
         tenant: &str,
-        (remote, context): (&Remote<'_>, &FetchContext<'_>),
+        remote: &Remote<'_>,
+        context: &FetchContext<'_>,
         failure: Option<&GitError>,
     ) {
         if remote.login.is_none()
-            && let Err(error) = self.note_answer((tenant, remote.url), context.started, failure)
+            && let Err(error) = self.note_answer(tenant, remote.url, context.started, failure)
         {
             tracing::warn!(%error, "cannot record whether a repository is public; will retry");
         }
@@ -108,7 +110,8 @@ impl Inner {
     pub(crate) fn note_fetch(
         &self,
         repository: &Repository,
-        (remote, context): (&Remote<'_>, &FetchContext<'_>),
+        remote: &Remote<'_>,
+        context: &FetchContext<'_>,
         failure: Option<&GitError>,
     ) -> Result<(), ManagerError> {
         let url = remote.url;
@@ -129,7 +132,7 @@ impl Inner {
                     self.ask_anonymously(url)?;
                 }
             }
-            RemoteUrl::Http(_) => self.note_answer((tenant, url), started, failure)?,
+            RemoteUrl::Http(_) => self.note_answer(tenant, url, started, failure)?,
             RemoteUrl::Ssh(_) => {}
         }
         if !matches!(url, RemoteUrl::Local(_)) {
@@ -149,7 +152,7 @@ impl Inner {
         let remote = self.remotes.access.remote(url, None);
         let ask = || git::ask_for_head(&remote, &temporary, &context);
         let failure = self.remotes.caller(DEFAULT_TENANT, url).within_limit(None, ask).err();
-        self.note_answer((DEFAULT_TENANT, url), started, failure.as_ref())?;
+        self.note_answer(DEFAULT_TENANT, url, started, failure.as_ref())?;
         let outage = failure.filter(|error| finding(Some(error)).is_none());
         if let Some(error) = &outage
             && !self.stopping()

@@ -175,7 +175,7 @@ impl Fetch<'_> {
             return Err(ManagerError::MirrorPending { name });
         }
         let commits = object_ids(revisions.values());
-        Ok(self.inner.open_mirror((code.id, &name), &commits)?.0)
+        Ok(self.inner.open_mirror(code.id, &name, &commits)?.0)
     }
 
     fn copy_rules(

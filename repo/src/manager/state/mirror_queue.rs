@@ -199,7 +199,7 @@ impl MirrorQueue {
                 entries.schedule(id, Needs::UPKEEP, slot);
                 slot.due
             });
-            match self.wait_for((id, asked), |entry| entry.last_erasure, &stop) {
+            match self.wait_for(id, asked, |entry| entry.last_erasure, &stop) {
                 Some(Outcome::Deferred) => self.sleep(RETRIES.delay(0) * attempt),
                 outcome => return outcome,
             }
@@ -319,15 +319,17 @@ impl MirrorQueue {
     /// Waits for the end of a pass that began at `asked` or later. Returns `None` if `stop` came first.
     pub(crate) fn wait(
         &self,
-        request: (RepositoryId, Instant),
+        id: RepositoryId,
+        asked: Instant,
         stop: impl Fn() -> bool,
     ) -> Option<Outcome> {
-        self.wait_for(request, |entry| entry.last, stop)
+        self.wait_for(id, asked, |entry| entry.last, stop)
     }
 
     fn wait_for(
         &self,
-        (id, asked): (RepositoryId, Instant),
+        id: RepositoryId,
+        asked: Instant,
         last: fn(&Entry) -> Option<Ended>,
         stop: impl Fn() -> bool,
     ) -> Option<Outcome> {

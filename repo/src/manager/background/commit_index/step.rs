@@ -24,6 +24,13 @@ pub(super) type Bases = BTreeMap<String, String>;
 /// The commit at which the history of each tip starts. Snapshots of folders are left out of the history.
 type Commits = HashMap<String, Option<ObjectId>>;
 
+/// Where a step reads the history from.
+#[derive(Clone, Copy)]
+struct HistorySource<'a> {
+    objects: &'a ObjectDb,
+    commits: &'a Commits,
+}
+
 /// All commits of a repository, which its next step needs again.
 pub(super) struct Listing {
     id: RepositoryId,
@@ -89,18 +96,20 @@ impl Step<'_> {
                 *commit = commit.map(|id| committed(&mut trees, id)).transpose()?.flatten();
             }
         }
-        self.update(shard, (&objects, &commits), repository, tips, known, listing)
+        let source = HistorySource { objects: &objects, commits: &commits };
+        self.update(shard, source, repository, tips, known, listing)
     }
 
     fn update(
         &self,
         shard: &Shard,
-        (objects, commits): (&ObjectDb, &Commits),
+        source: HistorySource<'_>,
         repository: RepositoryInfo,
         tips: Tips,
         known: Option<(Tips, Coverage)>,
         listing: &mut Option<Listing>,
     ) -> Result<Option<(CommitUpdate, Bases, usize)>, ManagerError> {
+        let HistorySource { objects, commits } = source;
         let mut reader = objects.reader();
         let stop = || self.is_cancelled();
         let trees = &mut Trees::new(&mut reader, usize::MAX, &stop);

@@ -44,7 +44,8 @@ impl Schedule {
         &mut self,
         id: RepositoryId,
         quiet_for: Duration,
-        (now, wall_millis): (Instant, u64),
+        now: Instant,
+        wall_millis: u64,
     ) {
         if !self.due.contains_key(&id) {
             let interval = u64::try_from(self.interval(id, quiet_for).as_millis());
@@ -137,7 +138,7 @@ mod tests {
         let mut polled = HashSet::new();
         for minute in 0..60 {
             let mut schedule = Schedule::new(MINUTE, HOUR);
-            (0..600).for_each(|number| schedule.add(id(number), YEAR, (now, minute * 60_000)));
+            (0..600).for_each(|number| schedule.add(id(number), YEAR, now, minute * 60_000));
             let due = schedule.due(now + MINUTE, usize::MAX);
             assert!(due.len() < 60, "{} polls in minute {minute}", due.len());
             assert!(due.into_iter().all(|id| polled.insert(id)));

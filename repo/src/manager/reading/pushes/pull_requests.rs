@@ -75,7 +75,7 @@ fn without_gone_lines(
     events: BTreeMap<ObjectId, Vec<AlertEvent>>,
 ) -> Result<Vec<AlertEvent>, ManagerError> {
     let tips = Vec::from_iter(events.keys().copied());
-    let (_, objects) = inner.open_mirror((repository.id, &repository.name), &tips)?;
+    let (_, objects) = inner.open_mirror(repository.id, &repository.name, &tips)?;
     let mut reader = objects.reader();
     let stop = || inner.stopping();
     let mut trees = Trees::new(&mut reader, usize::MAX, &stop);

@@ -196,7 +196,7 @@ impl<'a> Update<'a> {
         let writer = BranchWriter::open(&self.scratch.mirror)?;
         let mut trees = Trees::new(&mut reader, usize::MAX, self.job.stop);
         for &at in batch {
-            match self.write((&mut trees, &writer), at, heads) {
+            match self.write(&mut trees, &writer, at, heads) {
                 Ok(None) => _ = self.work.remove(&at),
                 Ok(Some(reason)) => self.retry(at, reason),
                 Err(error @ GitError::Object { .. }) => self.fail(at, &error),
@@ -209,7 +209,8 @@ impl<'a> Update<'a> {
     /// Writes a branch or leaves it out. Returns the reason if another attempt is needed.
     fn write(
         &mut self,
-        (trees, writer): (&mut Trees<'_, '_>, &BranchWriter),
+        trees: &mut Trees<'_, '_>,
+        writer: &BranchWriter,
         at: usize,
         heads: &Refs,
     ) -> Result<Option<String>, GitError> {
