@@ -117,8 +117,11 @@ impl ClusterFacts {
             }
         }
         changes.extend(new.iter().map(|(fact, numbers)| fact.sentence(numbers)));
-        let health = self.health.filter(|_| self.health != before.health);
-        changes.extend(health.map(|health| format!("the cluster is {}", health.as_str())));
+        if self.health != before.health
+            && let Some(health) = self.health
+        {
+            changes.push(format!("the cluster is {}", health.as_str()));
+        }
         changes
     }
 }

@@ -68,8 +68,10 @@ impl Name {
         let mut outer = components(text.trim_matches('@'));
         let name = outer.pop()?;
         // `components` drops the end of `operator->`.
-        let before =
-            text.rsplit_once(&name).filter(|_| name != "operator" || text.ends_with(&name))?.0;
+        if name == "operator" && !text.ends_with(&name) {
+            return None;
+        }
+        let (before, _) = text.rsplit_once(&name)?;
         // `Outer$Inner` is qualified, but `$` is a letter in `on$click` and `vm.$emit`.
         let is_qualified = [".", "::", "#", "->", "\\"].iter().any(|end| before.ends_with(end))
             || before.ends_with('$') && outer.last()?.starts_with(char::is_uppercase);

@@ -36,7 +36,10 @@ pub fn search(repository: &str, number: u64, path_filter: String) -> SearchParam
 /// Converts the result of [`search`]. Returns `None` unless it has the whole text.
 pub fn file(result: &SearchResult) -> Option<File> {
     let [chunk] = result.chunks.as_slice() else { return None };
-    let size_bytes = chunk.ranges.last().filter(|_| !chunk.cut && !result.ranges_cut)?.end.offset;
+    if chunk.cut || result.ranges_cut {
+        return None;
+    }
+    let size_bytes = chunk.ranges.last()?.end.offset;
     Some(File {
         path: result.path.clone(),
         path_base64: result.path_base64.clone(),

@@ -108,7 +108,10 @@ pub const AS_JSON: &dyn ResultWriter = &JsonWriter;
 
 /// A result that only counts values does not show its change.
 fn shown_change(found: &Finding) -> Option<&FoundChange> {
-    found.change.as_deref().filter(|_| found.values.is_none())
+    if found.values.is_some() {
+        return None;
+    }
+    found.change.as_deref()
 }
 
 fn write_place(found: &Finding, into: &mut Vec<u8>) {

@@ -100,7 +100,9 @@ pub fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
     let mut open: Option<(&str, bool)> = None;
     let flags = lines.map(str::trim).map(|line| {
         if let Some((end, is_comment)) = open {
-            open = open.filter(|_| !line.contains(end));
+            if line.contains(end) {
+                open = None;
+            }
             return is_comment;
         }
         // `/*)` is a pattern of a shell.

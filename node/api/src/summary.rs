@@ -91,7 +91,10 @@ impl Summary {
 }
 
 fn item(event: &AlertEvent, one: &AlertMatch) -> Item {
-    let commit = one.commit.as_ref().filter(|_| matches!(&*event.kind, "commit" | "diff"));
+    let commit = match &*event.kind {
+        "commit" | "diff" => one.commit.as_ref(),
+        _ => None,
+    };
     let place = match one.line {
         Some(line) => format!("{}:{line}", one.path),
         None => one.path.clone(),

@@ -277,7 +277,7 @@ impl Client {
 
     /// Sends a request, and retries once after renewing an expired sign-in. An error status becomes an error.
     async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
-        let again = request.try_clone().filter(|_| self.stored_for.is_some());
+        let again = if self.stored_for.is_some() { request.try_clone() } else { None };
         let mut response = self.send(request).await?;
         if response.status() == StatusCode::UNAUTHORIZED
             && let Some(again) = again

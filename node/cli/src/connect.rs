@@ -118,8 +118,8 @@ async fn wait_until_listed(
         if now.listed_at != before.listed_at && now.added + now.failed >= now.repositories {
             return Ok(now);
         }
-        if let Some(error) =
-            now.last_error.clone().filter(|_| now.next_look_at != before.next_look_at)
+        if now.next_look_at != before.next_look_at
+            && let Some(error) = now.last_error
         {
             return Err(CommandError::Other(error));
         }

@@ -35,8 +35,10 @@ pub struct PositionArgs {
 
 /// For a name without a position, only `name` is set.
 fn position(typed: &str) -> Result<PositionParameters, &'static str> {
-    let before_arguments = typed.rsplit_once('(').filter(|_| typed.ends_with(')'));
-    let start = before_arguments.map_or(typed, |(start, _)| start);
+    let start = match typed.rsplit_once('(') {
+        Some((before_arguments, _)) if typed.ends_with(')') => before_arguments,
+        _ => typed,
+    };
     if !typed.is_empty() && !start.replace("::", "").contains([':', '/', ' ']) {
         let name = Some(typed.to_owned());
         return Ok(PositionParameters { name, ..PositionParameters::default() });

@@ -34,12 +34,12 @@ pub(crate) async fn definitions(
     lookup: Lookup,
     files: usize,
 ) -> Result<Option<(Navigation, Option<String>)>, CommandError> {
-    let Some(typed) = args.position.name.as_deref().filter(|_| args.position.path.is_empty())
-    else {
-        return match args.repo {
-            Some(_) => Err(CommandError::other("a position names its repository; remove `--repo`")),
-            None => Ok(None),
-        };
+    let typed = match args.position.name.as_deref() {
+        Some(name) if args.position.path.is_empty() => name,
+        _ if args.repo.is_some() => {
+            return Err(CommandError::other("a position names its repository; remove `--repo`"));
+        }
+        _ => return Ok(None),
     };
     let mut rev = args.rev.clone();
     let mut repository = String::new();

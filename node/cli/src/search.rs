@@ -269,8 +269,10 @@ impl Search<'_> {
         loop {
             found.write_results(&mut out, &mut is_first)?;
             rest.complete &= found.rest.complete;
-            let is_empty = self.is_question && found.rest.related.is_empty();
-            let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
+            let Some(next) = found.rest.next_cursor.take() else { break };
+            if self.is_question && found.rest.related.is_empty() {
+                break;
+            }
             found = pipe.next(query, PAGE, next).await?;
             rest.skipped.extend(gaps.add(&found));
             rest.related.extend_from_slice(&found.rest.related);
@@ -398,9 +400,10 @@ impl Search<'_> {
         let most = if is_watched { ABOVE_RESULTS } else { usize::MAX };
         afterword.notes = print_first_notices(answer, most);
         afterword.related = std::mem::take(&mut answer.related);
-        let Some(corrected) = answer.corrected.take().filter(|_| !self.args.explain) else {
+        let Some(corrected) = answer.corrected.take() else { return Ok(None) };
+        if self.args.explain {
             return Ok(None);
-        };
+        }
         // A script that searches files for an id must not get a commit.
         if !is_for_people && is_commit(typed, &corrected) {
             eprintln!("note: this is the id of a commit");

@@ -138,11 +138,11 @@ impl Walk<'_> {
             Ok(selected) if selected.places.len() == typed.len() => selected,
             Ok(_) => return self.unused("the server has answered for other folders"),
             Err(error) => {
-                let unindexed = paths.filter(|_| matches!(error, ControlError::NotRunning));
-                return Answer {
-                    unindexed: unindexed.collect(),
-                    ..self.unused(&error.to_string())
+                let unindexed = match error {
+                    ControlError::NotRunning => paths.collect(),
+                    _ => Vec::new(),
                 };
+                return Answer { unindexed, ..self.unused(&error.to_string()) };
             }
         };
         let mut visits = Visits::everything(self);

@@ -34,7 +34,9 @@ pub(crate) struct Messages {
 impl Messages {
     pub(crate) fn new(options: &Options) -> Self {
         // A program that calls this crate keeps its own logger.
-        if let Some(level) = options.log_level.filter(|_| log::set_logger(&LibraryLog).is_ok()) {
+        if let Some(level) = options.log_level
+            && log::set_logger(&LibraryLog).is_ok()
+        {
             log::set_max_level(level.to_level_filter());
         }
         Self {

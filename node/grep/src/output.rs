@@ -47,7 +47,7 @@ impl SharedOutput {
         };
         let Some(mut state) = state else { return Ok(()) };
         let is_later = !bytes.is_empty() && state.flushed.is_some();
-        if let Some(separator) = self.separator.as_ref().filter(|_| is_later) {
+        if is_later && let Some(separator) = &self.separator {
             state.out.write_all(separator)?;
             state.out.write_all(b"\n")?;
         }

@@ -126,10 +126,9 @@ impl<'a> Format<'a> {
                 return Printer::Json(JSONBuilder::new().replacement(replacement).build(out));
             }
             _ => {
+                let separator = if is_alone { self.file_separator() } else { None };
                 let mut lines = self.lines();
-                lines
-                    .replacement(replacement)
-                    .separator_search(self.file_separator().filter(|_| is_alone));
+                lines.replacement(replacement).separator_search(separator);
                 return Printer::Lines(lines.build(out));
             }
         };

@@ -70,9 +70,8 @@ impl<'a> Search<'a> {
         if target.is_standard_input {
             return self.print(path, Some(&mut io::stdin().lock()), printer);
         }
-        let program = self.options.preprocessor.as_ref();
-        if let Some(program) =
-            program.filter(|_| !self.preprocessed.matched(path, false).is_ignore())
+        if let Some(program) = &self.options.preprocessor
+            && !self.preprocessed.matched(path, false).is_ignore()
         {
             let failed = |error| io::Error::other(format!("{} failed: {error}", program.display()));
             let mut output = preprocessed(program, path).map_err(failed)?;

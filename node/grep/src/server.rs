@@ -53,7 +53,8 @@ impl Answer {
         let mut roots = Vec::new();
         for directory in &self.unindexed {
             let new = is_slow.then(|| working_tree(directory)).flatten().filter(is_new);
-            let known = IndexedFolder::root_around(indexed, directory).filter(|_| !self.has_server);
+            let known =
+                if self.has_server { None } else { IndexedFolder::root_around(indexed, directory) };
             roots.extend(new.or(known).map(Path::to_owned));
         }
         roots.sort();

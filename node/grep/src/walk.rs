@@ -179,8 +179,11 @@ impl<'a> Walk<'a> {
         if options.sort == Some((SortKey::Path, false)) {
             builder.sort_by_file_name(Ord::cmp);
         }
-        let files = options.rule_files.iter().filter(|_| !options.no_rule_files);
-        let errors = files.filter_map(|file| builder.add_ignore(file)).collect();
+        if options.no_rule_files {
+            return (builder, Vec::new());
+        }
+        let errors =
+            options.rule_files.iter().filter_map(|file| builder.add_ignore(file)).collect();
         (builder, errors)
     }
 

@@ -108,7 +108,9 @@ impl LocalServer {
         if listed.contains(&folder) {
             return Ok(());
         }
-        if let Some(first) = listed.first().filter(|_| listed.len() >= MAX_LISTED) {
+        if listed.len() >= MAX_LISTED
+            && let Some(first) = listed.first()
+        {
             self.forget_whole(turn, |other| other.root == first.root).await?;
         }
         let listed = Vec::from_iter(self.cache.listed().iter().cloned().chain([folder]));

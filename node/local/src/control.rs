@@ -271,7 +271,10 @@ async fn progress(server: &LocalServer, waiting: &Mutex<Waiting>) -> String {
         let waiting = waiting.lock();
         (waiting.repositories.clone(), waiting.later)
     };
-    for id in repositories.iter().filter(|_| later.is_none()) {
+    if let Some(later) = later {
+        return later.to_owned();
+    }
+    for id in &repositories {
         let Ok(repository) = server.state.manager.for_tenant(DEFAULT_TENANT).get(*id).await else {
             continue;
         };
@@ -283,5 +286,5 @@ async fn progress(server: &LocalServer, waiting: &Mutex<Waiting>) -> String {
             .map(|total| format!(": {} %", progress.done * 100 / total));
         return format!("{verb} {}{}", repository.name, share.unwrap_or_default());
     }
-    later.unwrap_or("listing the files").to_owned()
+    "listing the files".to_owned()
 }

@@ -91,10 +91,10 @@ impl Workspace {
         let originals = is_crowded.then(|| [&scope[..], &originals()].concat());
         let more = if search.everywhere {
             (near.root != HOME).then(|| self.within(HOME))
+        } else if found.next.is_some() {
+            folder_of(&near.path).map(|folder| [scope, vec![folder]].concat())
         } else {
-            folder_of(&near.path)
-                .filter(|_| found.next.is_some())
-                .map(|folder| [scope, vec![folder]].concat())
+            None
         };
         std::iter::once(found)
             .chain(scopes.into_iter().chain(originals).chain(more).map(find))

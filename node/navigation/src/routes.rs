@@ -162,13 +162,12 @@ fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> 
     let files =
         within("files", position.files.unwrap_or(DEFAULT_FILES).into(), 1, MAX_FILES.into())?
             as usize;
-    let cursor = position.cursor.as_deref().map(|cursor| {
-        cursor.parse().ok().filter(|_| lookup == Lookup::References).ok_or_else(|| {
-            Problem::parameter(
-                "cursor",
-                "`cursor` must be the `nextCursor` of a page of references",
-            )
-        })
+    let cursor = position.cursor.as_deref().map(|cursor| match cursor.parse() {
+        Ok(cursor) if lookup == Lookup::References => Ok(cursor),
+        _ => Err(Problem::parameter(
+            "cursor",
+            "`cursor` must be the `nextCursor` of a page of references",
+        )),
     });
     let is_quick = position.files.is_none() && cursor.is_none();
     let bytes = if is_quick { QUICK_PAGE_BYTES } else { PAGE_BYTES };

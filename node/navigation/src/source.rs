@@ -93,7 +93,10 @@ impl Source {
         };
         let old = copies(self);
         let new = copies(other);
-        let index = old.iter().position(|at| *at == start).filter(|_| old.len() == new.len())?;
+        if old.len() != new.len() {
+            return None;
+        }
+        let index = old.iter().position(|at| *at == start)?;
         Some(new[index] + (range.start - start)..new[index] + (range.end - start))
     }
 }

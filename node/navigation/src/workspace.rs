@@ -419,7 +419,9 @@ impl Workspace {
             root
         })?;
         let file = FileId { root, path: result.path.into() };
-        if let Some(object) = result.object.filter(|_| !self.is_loaded(&file)) {
+        if let Some(object) = result.object
+            && !self.is_loaded(&file)
+        {
             self.found.borrow_mut().insert(file.clone(), (object, result.commit));
         }
         Some(file)

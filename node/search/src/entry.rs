@@ -36,7 +36,8 @@ impl SearchState {
         query: Query,
         parameters: SearchParameters,
     ) -> Result<Request, Problem> {
-        let short = shortened(&query, self.config.max_query_bytes).filter(|_| purpose.is_paged());
+        let short =
+            if purpose.is_paged() { shortened(&query, self.config.max_query_bytes) } else { None };
         let is_shortened = short.is_some();
         let query = short.unwrap_or(query);
         let request = Request::new(self, caller, purpose, query, parameters)?;
@@ -108,7 +109,10 @@ impl Search<'_> {
             search.described(sink)?
         };
         answer.alerts.extend(literal.map(|literal| literal.notice.clone()));
-        let text = pasted.map(|pasted| &pasted.text).filter(|_| self.wants_related());
+        let text = match pasted {
+            Some(pasted) if self.wants_related() => Some(&pasted.text),
+            _ => None,
+        };
         // Plain words may have been typed, so they get advice even if a line prints them.
         let is_plain = text.is_none_or(|text| text.certainty() == Certainty::Plain);
         if is_plain {
@@ -122,8 +126,11 @@ impl Search<'_> {
             pasted.remove_hints(&self.request.query(), has_lines, &mut answer);
         }
         // Positions and rewrites would refer to a query that nobody typed.
-        for alert in answer.alerts.iter_mut().filter(|_| literal.is_some()) {
-            (alert.position, alert.rewrite) = (None, None);
+        if literal.is_some() {
+            for alert in &mut answer.alerts {
+                alert.position = None;
+                alert.rewrite = None;
+            }
         }
         Ok((answer, has_lines))
     }
@@ -166,9 +173,11 @@ impl Search<'_> {
         let mut answer = SearchAnswer::from_outcome(response, self.shards());
         answer.counts = counts.map(Box::new);
         answer.alerts.iter_mut().for_each(|alert| name_word(alert, &self.request.query()));
-        answer.alerts.extend(offer.filter(|_| self.request.is_first_page()));
+        if self.request.is_first_page() {
+            answer.alerts.extend(offer);
+        }
         let is_text = answer.alerts.iter().any(|alert| alert.code == SEARCHED_AS_TEXT);
-        let text = as_text(&self.request.query()).filter(|_| is_text);
+        let text = if is_text { as_text(&self.request.query()) } else { None };
         let query = Some(text.unwrap_or_else(|| self.request.query()).to_string());
         Ok(SearchAnswer { skipped, query, ..answer })
     }

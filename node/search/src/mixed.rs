@@ -121,8 +121,10 @@ impl KindSearch {
             return Ok((0, response));
         }
         let taken = found.len();
-        let next = response.next.clone().filter(|_| taken > 0);
-        self.next = next.map_or(InKind::End, InKind::After);
+        self.next = match &response.next {
+            Some(cursor) if taken > 0 => InKind::After(cursor.clone()),
+            _ => InKind::End,
+        };
         self.found.extend(found);
         Ok((taken, response))
     }

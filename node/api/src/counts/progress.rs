@@ -40,8 +40,12 @@ impl CountReader {
         let mut last = None;
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.unread.extend_from_slice(part);
-            let event = self.unread.trim_ascii_start().strip_prefix(EVENT_START);
-            let Some(event) = event.filter(|_| part.ends_with(b"\n")) else { continue };
+            if !part.ends_with(b"\n") {
+                continue;
+            }
+            let Some(event) = self.unread.trim_ascii_start().strip_prefix(EVENT_START) else {
+                continue;
+            };
             match serde_json::from_slice(event) {
                 Ok(CountEvent::Progress(progress)) => last = Some(progress),
                 Ok(CountEvent::Counts(counts)) => self.end = Some(Ok(counts)),

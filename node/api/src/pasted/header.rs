@@ -139,7 +139,10 @@ fn level_in(field: &str, follows_time: bool) -> Option<Severity> {
     let is_level = field.ends_with(':')
         || !field.contains(char::is_lowercase)
         || follows_time && !field.contains(char::is_uppercase);
-    Severity::named(field.trim_matches(|c: char| !c.is_alphanumeric())).filter(|_| is_level)
+    if !is_level {
+        return None;
+    }
+    Severity::named(field.trim_matches(|c: char| !c.is_alphanumeric()))
 }
 
 fn is_prose(field: &str) -> bool {

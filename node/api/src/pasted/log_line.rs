@@ -61,9 +61,9 @@ impl LogMessage {
             severity = header.severity.or(severity);
             let any = |names: &[&str]| names.iter().find_map(|name| field(rest, name));
             let is_structured = has_fields(rest) || rest.contains(" msg=");
-            let texts = [&MESSAGE_FIELDS[..], &CAUSE_FIELDS[..]].into_iter();
-            let mut texts = texts.filter(|_| is_structured).filter_map(any);
-            let Some(text) = texts.next() else {
+            let mut texts = [&MESSAGE_FIELDS[..], &CAUSE_FIELDS[..]].into_iter().filter_map(any);
+            let text = if is_structured { texts.next() } else { None };
+            let Some(text) = text else {
                 let (text, trailer) = rest.split_at(trailer_start(rest));
                 text.trim().clone_into(&mut message.text);
                 loggers.push_str(trailer);

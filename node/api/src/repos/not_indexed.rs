@@ -26,7 +26,7 @@ impl NotIndexedList {
         self.files.sort_by_cached_key(NotIndexedFile::path_bytes);
         more |= self.files.len() > limit;
         self.files.truncate(limit);
-        let last = self.files.last().filter(|_| more);
+        let last = if more { self.files.last() } else { None };
         self.next_cursor = last.map(|last| encode_cursor(&last.path_bytes()));
         self
     }

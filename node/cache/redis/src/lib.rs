@@ -137,7 +137,7 @@ impl Redis {
 impl Shared {
     fn connection(&self) -> Option<Connection> {
         let state = self.state.lock();
-        state.connection.clone().filter(|_| state.is_up)
+        if state.is_up { state.connection.clone() } else { None }
     }
 
     /// Marks Redis as down, and starts to reconnect.

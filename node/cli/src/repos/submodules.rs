@@ -82,8 +82,8 @@ impl RepoCommands {
         let name = &parent.name;
         let advice = format!("`aeterna repo add --submodules {name}` adds them");
         // A read would restore an archived history.
-        let Some(revision) = parent.revisions.first().filter(|_| parent.any_archive().is_none())
-        else {
+        let revision = if parent.any_archive().is_some() { None } else { parent.revisions.first() };
+        let Some(revision) = revision else {
             if Path::new(&parent.url)
                 .join(".gitmodules")
                 .metadata()

@@ -48,7 +48,7 @@ impl Search<'_> {
             let answer = found.rest;
             listing.passages(&answer.related)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
-            cursor = answer.next_cursor.filter(|_| !answer.related.is_empty());
+            cursor = if answer.related.is_empty() { None } else { answer.next_cursor };
             if cursor.is_some() && wants_more {
                 continue;
             }

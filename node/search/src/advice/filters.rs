@@ -69,7 +69,9 @@ impl Advisor<'_> {
 
     fn without_history(&self) -> Option<SearchNotice> {
         let typed = self.typed();
-        typed.history_kind().filter(|_| !typed.searches_pull_requests())?;
+        if typed.history_kind().is_none() || typed.searches_pull_requests() {
+            return None;
+        }
         let scope = typed.for_text(&typed.repository_scope());
         let message = "there is no history to search; a folder without `.git`, such as an unpacked archive, has no commits";
         (!self.finds(scope.with_type("commit"))? && self.finds(scope.with_type("repo"))?)

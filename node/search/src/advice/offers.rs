@@ -49,7 +49,10 @@ fn commit_id(word: &str) -> Option<&str> {
 impl Advisor<'_> {
     /// Adds the commit that a word names: as the results of an empty answer, and else as an alert.
     pub(super) fn offer_commit(&self, word: &OnlyWord, is_empty: bool, answer: &mut SearchAnswer) {
-        let Some(id) = commit_id(&word.text).filter(|_| !word.is_symbol) else { return };
+        if word.is_symbol {
+            return;
+        }
+        let Some(id) = commit_id(&word.text) else { return };
         let typed = self.typed();
         if typed.has(Qualifier::Type) || typed.has(Qualifier::Select) {
             return;

@@ -70,8 +70,11 @@ fn check(
     let mut ecosystems = BTreeSet::new();
     for (node, place) in names(&typed) {
         let Node::Pattern(pattern) = node else { continue };
+        if pattern.scope != Scope::Dependency {
+            continue;
+        }
         let token = tokens.iter().find(|token| token.position.contains(&pattern.position.start));
-        let Some(token) = token.filter(|_| pattern.scope == Scope::Dependency) else { continue };
+        let Some(token) = token else { continue };
         let Ok(question) = Question::parse(&token.value) else { continue };
         let is_asked = place != Place::Negated;
         if is_empty && is_asked {

@@ -195,8 +195,9 @@ fn suggesting(message: String, near: Option<&str>, token: &Token<'_>, name: &str
     let term = near.zip(token.qualifier).map(|(near, qualifier)| {
         let around = token.value.strip_prefix(name).map(|after| ("", after));
         let around = around.or_else(|| token.value.rsplit_once(name));
-        let Some((before, after)) = around.filter(|_| !token.value.starts_with('/')) else {
-            return qualifier.with(near);
+        let (before, after) = match around {
+            Some(around) if !token.value.starts_with('/') => around,
+            _ => return qualifier.with(near),
         };
         let value = format!("{before}{near}{after}");
         let was_bare = token.text.ends_with(&token.value);

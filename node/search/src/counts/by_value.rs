@@ -200,8 +200,8 @@ pub(super) fn count(
     sums.sort_unstable_by(|a, b| b.1.matches.cmp(&a.1.matches).then_with(|| a.0.cmp(&b.0)));
     let other_values = (sums.len() as u64).saturating_sub(limit);
     let row = |(value, sum): (String, Sum)| {
-        let terms =
-            by.terms_for(&value).filter(|_| !(value.is_empty() && reader.has_other_matches));
+        let counts_other_matches = value.is_empty() && reader.has_other_matches;
+        let terms = if counts_other_matches { None } else { by.terms_for(&value) };
         let query = terms.map(|terms| counter.text_with(&terms));
         CountedValue { value, count: sum.matches, files: sum.files, query }
     };

@@ -189,9 +189,10 @@ impl<'a> Turns<'a> {
     /// Returns the gap for the selected repositories whose default branch is not indexed, if there are any.
     pub(super) fn left_out(&self) -> Result<Vec<Gap>, Problem> {
         // An incomplete listing lacks other repositories too, and its own gaps say so.
-        let Some(wider) = self.wider.clone().filter(|_| self.listed.gaps.is_empty()) else {
+        if !self.listed.gaps.is_empty() {
             return Ok(Vec::new());
-        };
+        }
+        let Some(wider) = self.wider.clone() else { return Ok(Vec::new()) };
         let Listed { names, mut gaps, .. } = Listed::read(self.counter, wider)?;
         let others =
             names.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
@@ -310,7 +311,7 @@ impl<'a> Turns<'a> {
         if tally.gaps.iter().any(|gap| gap.cause == Some(GapCause::HistoryArchived)) {
             self.counter.restore_histories(names);
         }
-        if let Some(parts) = split(names, days.clone(), &tally.gaps).filter(|_| !is_late) {
+        if !is_late && let Some(parts) = split(names, days.clone(), &tally.gaps) {
             return parts.into_iter().try_for_each(|(names, days)| self.search(&names, days, past));
         }
         for day in days {

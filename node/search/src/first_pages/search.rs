@@ -158,8 +158,10 @@ impl<'a> LocalRun<'a> {
 
     /// Returns the response without its results. Valid only after the iterator has ended without an error.
     pub(crate) fn response(&self) -> Result<SearchOutcome, SearchFailure> {
-        let end = self.end.as_ref().filter(|_| !self.request.cancel.is_cancelled());
-        end.map(|end| end.response.clone()).ok_or(SearchFailure::Cancelled)
+        match &self.end {
+            Some(end) if !self.request.cancel.is_cancelled() => Ok(end.response.clone()),
+            _ => Err(SearchFailure::Cancelled),
+        }
     }
 
     pub(crate) fn can_resume(&self) -> bool {

@@ -141,7 +141,10 @@ impl<'a> Lookup<'a> {
                 && !is_test(file.path.as_bytes())
         });
         files.dedup_by(|one, other| one.path == other.path);
-        Ok(files.pop().filter(|_| files.is_empty()))
+        if files.len() > 1 {
+            return Ok(None);
+        }
+        Ok(files.pop())
     }
 
     /// Returns the versions of a file.

@@ -51,8 +51,11 @@ impl PrintedPath {
         let path = frame.path.to_lowercase();
         let parts: Vec<&str> = path.split('/').collect();
         let last = parts.len() - 1;
-        let library = (0..last).rev().find_map(|at| library_at(&parts, at));
-        let library = library.filter(|_| frame.package.is_none());
+        let library = if frame.package.is_some() {
+            None
+        } else {
+            (0..last).rev().find_map(|at| library_at(&parts, at))
+        };
         let first = library.map_or(0, |(first, _)| first.min(last));
         let first = first.max(parts.len().saturating_sub(MAX_PARTS));
         let folders = parts[first..last].iter().map(|part| without_version(part).replace('!', ""));

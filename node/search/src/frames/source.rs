@@ -188,13 +188,13 @@ impl Source {
         found.retain(|line| line.text.trim().len() == longest);
         found.sort_by_key(|line| line.start.line.abs_diff(printed));
         let mut numbers = found.iter().map(|line| line.start.line).take(MAX_EQUAL_LINES);
-        let is_mentioned = |name: &&str| self.lines.iter().any(|line| has_word(&line.text, name));
-        match frame.function.as_deref().filter(|_| found.len() > 1).filter(is_mentioned) {
-            Some(name) => numbers.find(|line| {
+        let is_mentioned = |name: &str| self.lines.iter().any(|line| has_word(&line.text, name));
+        match frame.function.as_deref() {
+            Some(name) if found.len() > 1 && is_mentioned(name) => numbers.find(|line| {
                 *line == printed
                     || self.index_of(*line).is_some_and(|at| self.is_indented_under(at, name))
             }),
-            None => numbers.next(),
+            _ => numbers.next(),
         }
     }
 

@@ -71,10 +71,11 @@ fn joined(mut lines: Vec<&Line>) -> Option<SearchResult> {
 fn append(chunk: &mut Chunk, later: &Chunk) -> bool {
     let end = chunk.start.line.saturating_add(chunk.content.lines().count() as u32);
     let is_exact = |one: &Chunk| !one.cut && one.content_base64.is_none();
-    let shared = end
-        .checked_sub(later.start.line)
-        .filter(|_| chunk.start == later.start || is_exact(chunk) && is_exact(later));
-    let Some(shared) = shared else { return false };
+    let Some(shared) = end.checked_sub(later.start.line) else { return false };
+    let can_join = chunk.start == later.start || is_exact(chunk) && is_exact(later);
+    if !can_join {
+        return false;
+    }
     chunk.content.extend(later.content.split_inclusive('\n').skip(shared as usize));
     let last = chunk.ranges.last().map(|range| range.end.offset);
     chunk.ranges.extend(later.ranges.iter().filter(|range| Some(range.start.offset) >= last));

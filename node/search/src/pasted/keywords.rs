@@ -69,9 +69,11 @@ impl<'t> Keywords<'t> {
                     keywords.title.extend((weight == IN_TITLE).then_some(word));
                 }
             }
-            for path in paths(line).filter(|_| weight > IN_SAMPLE) {
-                if keywords.paths.len() < MAX_PATHS && !keywords.paths.contains(&path) {
-                    keywords.paths.push(path);
+            if weight > IN_SAMPLE {
+                for path in paths(line) {
+                    if keywords.paths.len() < MAX_PATHS && !keywords.paths.contains(&path) {
+                        keywords.paths.push(path);
+                    }
                 }
             }
         }

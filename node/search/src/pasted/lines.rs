@@ -122,8 +122,11 @@ impl Finder<'_> {
         let condition = |one: &Sought<'_>| {
             let is_settled = one.best().is_some_and(|best| best.is_named || best.fit.words > 3);
             let logger = one.message.log.origins.first().map(|origin| origin.stem.as_str());
-            let name =
-                logger.or(innermost.filter(|_| one.message.log.severity == Severity::Error))?;
+            let name = match logger {
+                Some(logger) => logger,
+                None if one.message.log.severity == Severity::Error => innermost?,
+                None => return None,
+            };
             let words = one.message.rarest_words();
             let path = Qualifier::Path.matching(&format!(r"(^|/){}\.\w+$", escaped(name)));
             let terms = any_of(words.iter().map(|word| Qualifier::Content.quoting(word)));

@@ -129,19 +129,20 @@ impl Passage<'_> {
         let start = if is_near { head.min(best) } else { best - LEADING_LINES };
         let last = (start..self.lines.end.min(start + SHOWN_LINES))
             .rfind(|index| !source.text(*index).trim().is_empty())?;
-        let apart = self.definition.filter(|_| head < start).map(|_| head..head + 1);
+        let is_head_apart = self.definition.is_some() && head < start;
+        let apart = is_head_apart.then_some(head..head + 1);
         let mut chunks = Vec::new();
         for lines in apart.into_iter().chain(source.unbroken(start..last + 1)) {
             let mut ranges = Vec::new();
             let mut symbols = Vec::new();
             for index in lines.clone() {
-                match self.definition.filter(|_| index == head && source.is_whole(index)) {
-                    Some((_, symbol)) => {
+                match self.definition {
+                    Some((_, symbol)) if index == head && source.is_whole(index) => {
                         ranges.push(symbol.range);
                         symbols.push(symbol.clone());
                     }
-                    None if cited == Some(index) => ranges.push(source.range_of(index)),
-                    None => ranges.extend(
+                    _ if cited == Some(index) => ranges.push(source.range_of(index)),
+                    _ => ranges.extend(
                         find(index).into_iter().map(|one| source.range_in(index, one.bytes)),
                     ),
                 }

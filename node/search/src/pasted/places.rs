@@ -109,7 +109,8 @@ fn of_messages(side: &Side<'_>, lines: Vec<Line>) -> (PastedKind, Found) {
     } else {
         (PastedKind::Similar, MAX_SIMILAR)
     };
-    let alerts = moved(side.pasted.outline(), best).filter(|_| kind == PastedKind::Message);
+    let alerts =
+        if kind == PastedKind::Message { moved(side.pasted.outline(), best) } else { None };
     let related = lines.into_iter().map(|line| line.result).collect();
     (kind, Found { related, alerts: Vec::from_iter(alerts) }.folded(side, count))
 }
@@ -226,7 +227,8 @@ fn fits_frames(trace: &Trace, line: &Line, outline: &Outline) -> bool {
     let mut frames = trace.found.related.iter();
     let file = &line.result;
     let is_related = is_related(trace, line);
-    let is_at_frame = match trace.evidence.filter(|_| outline.has_trace) {
+    let evidence = if outline.has_trace { trace.evidence } else { None };
+    let is_at_frame = match evidence {
         Some(Evidence::SameText) => frames.any(|frame| is_near(frame, line, RAISING_LINES)),
         Some(Evidence::InFunction | Evidence::Definition) => {
             frames.any(|frame| is_same_file(frame, file))

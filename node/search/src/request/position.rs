@@ -48,7 +48,10 @@ impl Format {
     }
 
     fn read(&self, text: &str, seed: u64) -> Option<Vec<u8>> {
-        let text = text.strip_prefix(self.prefix).filter(|_| text.len() <= self.max_bytes)?;
+        if text.len() > self.max_bytes {
+            return None;
+        }
+        let text = text.strip_prefix(self.prefix)?;
         let mut body = URL_SAFE_NO_PAD.decode(text).ok()?;
         let checksum = body.split_off(body.len().checked_sub(self.checksum_bytes)?);
         xxh3_64_with_seed(&body, seed).to_le_bytes().starts_with(&checksum).then_some(body)

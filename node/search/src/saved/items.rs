@@ -206,14 +206,15 @@ impl<'a> SavedItems<'a> {
         let Words { noun, .. } = words(self.kind);
         // The name of a set is a word of queries.
         let is_set = self.kind == SavedKind::Set;
-        let reference = Reference::parse(name).filter(|_| !(is_set && name.contains(' '))).ok_or_else(|| {
+        let reference = if is_set && name.contains(' ') { None } else { Reference::parse(name) };
+        let Some(reference) = reference else {
             let detail = format!(
                 "a name has 1 to {MAX_NAME_BYTES} letters, digits, {}dots, dashes and underscores, \
                  and begins with a letter or digit",
                 if is_set { "" } else { "spaces, " }
             );
-            Problem::parameter("name", detail)
-        })?;
+            return Err(Problem::parameter("name", detail));
+        };
         if is_set && reference.name == GLOBAL_SET {
             let detail = format!("`{GLOBAL_SET}` stands for all repositories; choose another name");
             return Err(Problem::parameter("name", detail));

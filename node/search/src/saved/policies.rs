@@ -136,7 +136,8 @@ pub async fn repository_warnings(
             && !plain.is_pattern()
             && warnings.len() + uncorrected.len() < MAX_SUGGESTIONS
         {
-            let start = text.split_inclusive('/').next().filter(|_| !is_owner).unwrap_or_default();
+            let start =
+                if is_owner { "" } else { text.split_inclusive('/').next().unwrap_or_default() };
             let similar = values_with(state, caller, start, is_owner).await?;
             meant = nearest(&plain.text(), &similar).map(str::to_owned);
         }

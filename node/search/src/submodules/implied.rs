@@ -118,9 +118,10 @@ impl Search<'_> {
         }
         // A query for all repositories also watches those of the submodules.
         let means_parent = query.names_repositories() || first_listed(&listed, |_| true).is_some();
-        let Some(start) = plain_start(&condition.value).filter(|_| means_parent) else {
+        if !means_parent {
             return Ok(None);
-        };
+        }
+        let Some(start) = plain_start(&condition.value) else { return Ok(None) };
         let own = scope.with_filter(&Qualifier::Path.with(start));
         let (own, outcome) = first_file(own.with_option(Qualifier::Submodules, "no"))?;
         if !own.is_empty() || !outcome.complete {

@@ -56,7 +56,10 @@ proptest! {
         let key = got.cache_key();
         let is_cached = sent.is_first_page() && sent.file_order().is_none() && !sent.explain;
         prop_assert_eq!(key.is_some(), is_cached);
-        for (changed, value) in options.into_iter().enumerate().filter(|_| is_cached) {
+        if !is_cached {
+            return Ok(());
+        }
+        for (changed, value) in options.into_iter().enumerate() {
             let mut others = options;
             others[changed] = 5 - value;
             let other = received(&request(others)).cache_key();
