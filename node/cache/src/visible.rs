@@ -214,7 +214,7 @@ impl VisibleSets {
             }
             None => {
                 let described = Descriptions::now(unindexed(), &inputs);
-                self.compute((caller, known_as), &inputs, &described)
+                self.compute(caller, known_as, &inputs, &described)
             }
         };
         *last = Some(inputs.set_of(Arc::clone(&ids)));
@@ -252,7 +252,8 @@ impl VisibleSets {
 
     fn compute(
         &self,
-        (caller, known_as): (&Actor, &Actor),
+        caller: &Actor,
+        known_as: &Actor,
         inputs: &Inputs,
         described: &Descriptions,
     ) -> Ids {
@@ -329,7 +330,7 @@ fn find<'a>(
     let mut visible = HashSet::new();
     for round in rounds {
         let attributes =
-            round.iter().map(|(about, (info, texts))| attributes((*about, readers), info, texts));
+            round.iter().map(|(about, (info, texts))| attributes(*about, readers, info, texts));
         let found = policies.visible(caller, Action::SearchRepository, attributes);
         for error in &found.errors {
             tracing::warn!(%error, principal = caller.principal, "a policy hides repositories");
@@ -370,7 +371,8 @@ pub fn attributes_of(repository: &Repository) -> RepositoryAttributes<'_> {
 }
 
 fn attributes<'a>(
-    (id, readers): (RepositoryId, Option<&'a Permissions>),
+    id: RepositoryId,
+    readers: Option<&'a Permissions>,
     info: &'a RepositoryInfo,
     texts: &'a ForgeTexts,
 ) -> RepositoryAttributes<'a> {

@@ -17,11 +17,17 @@ use super::{CommandError, Exit};
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of shards that the status lists individually.
 const LISTED_SHARDS: usize = 6;
-/// Columns and rows of a terminal that does not report its size.
-const DEFAULT_SCREEN: (usize, usize) = (80, 24);
+/// Size of a terminal that does not report one.
+const DEFAULT_SCREEN: ScreenSize = ScreenSize { width: 80, height: 24 };
 /// Rows are erased one by one, because tmux copies a screen that is cleared at once into its history.
 const ERASE_ROW_ABOVE: &str = "\r\x1b[A\x1b[2K";
 const MORE_LINES: &str = "… (a larger window shows more)";
+
+#[derive(Clone, Copy)]
+struct ScreenSize {
+    width: usize,
+    height: usize,
+}
 
 pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
@@ -75,7 +81,10 @@ pub(crate) fn redraw(before: &str, now: &str) -> io::Result<()> {
     if out.is_terminal() {
         let size = rustix::termios::tcgetwinsize(&out).ok();
         let size = size.filter(|size| size.ws_col > 0 && size.ws_row > 0);
-        let size = size.map_or(DEFAULT_SCREEN, |size| (size.ws_col.into(), size.ws_row.into()));
+        let size = size.map_or(DEFAULT_SCREEN, |size| ScreenSize {
+            width: size.ws_col.into(),
+            height: size.ws_row.into(),
+        });
         out.write_all(replacement(before, now, size).as_bytes())?;
     } else {
         out.write_all(now.as_bytes())?;
@@ -83,14 +92,15 @@ pub(crate) fn redraw(before: &str, now: &str) -> io::Result<()> {
     out.flush()
 }
 
-fn replacement(before: &str, now: &str, screen: (usize, usize)) -> String {
+fn replacement(before: &str, now: &str, screen: ScreenSize) -> String {
     let ((_, rows), (text, _)) = (fit(before, screen), fit(now, screen));
     ERASE_ROW_ABOVE.repeat(rows) + &text
 }
 
 /// Returns the lines that fit on the screen, and the number of rows that they take when they wrap. Rows that scroll off
 /// the screen could not be erased.
-fn fit(text: &str, (width, height): (usize, usize)) -> (String, usize) {
+fn fit(text: &str, screen: ScreenSize) -> (String, usize) {
+    let ScreenSize { width, height } = screen;
     let rows_of = |line: &str| line.chars().count().div_ceil(width).max(1);
     let mut lines = Vec::from_iter(text.lines());
     let mut rows: usize = lines.iter().copied().map(rows_of).sum();
@@ -235,10 +245,11 @@ mod tests {
 
     #[test]
     fn redrawing_erases_every_row_of_wrapped_lines() {
-        assert_eq!(replacement("", "new\n", (4, 24)), "new\n");
+        let screen = ScreenSize { width: 4, height: 24 };
+        assert_eq!(replacement("", "new\n", screen), "new\n");
         for (before, rows) in [("1234\n", 1), ("12345\n", 2), ("123456789\n\n…234\n", 5)] {
             assert_eq!(
-                replacement(before, "new\n", (4, 24)),
+                replacement(before, "new\n", screen),
                 ERASE_ROW_ABOVE.repeat(rows) + "new\n"
             );
         }
@@ -247,7 +258,8 @@ mod tests {
     #[test]
     fn a_long_status_does_not_scroll() {
         let text = "a\nb\nc\nd\n";
-        assert_eq!(fit(text, (80, 5)), (text.to_owned(), 4));
-        assert_eq!(fit(text, (80, 4)), (format!("a\nb\n{MORE_LINES}\n"), 3));
+        let screen = |height| ScreenSize { width: 80, height };
+        assert_eq!(fit(text, screen(5)), (text.to_owned(), 4));
+        assert_eq!(fit(text, screen(4)), (format!("a\nb\n{MORE_LINES}\n"), 3));
     }
 }

@@ -25,7 +25,7 @@ pub(crate) fn listing_for(
     };
     let colors = use_colors(args.color);
     let query = args.query.join(" ");
-    Listing::new((form, lines(args, form)), colors, query, words, limit, paths)
+    Listing::new(form, lines(args, form), colors, query, words, limit, paths)
 }
 
 fn lines(args: &SearchArgs, form: Form) -> Lines {

@@ -40,7 +40,8 @@ pub struct OpenArgs {
 pub(crate) async fn session(
     folder: &Path,
     needs: Needs,
-    (for_browser, is_shown): (bool, bool),
+    for_browser: bool,
+    is_shown: bool,
 ) -> Result<Session, CommandError> {
     call(Call::OpenProject { directory: directory(folder)?, needs, for_browser }, is_shown).await
 }
@@ -84,12 +85,12 @@ pub(crate) async fn call<T: DeserializeOwned + Send + 'static>(
 /// Returns the address for a browser. A server that a command in a sandbox has started has no port that a browser
 /// reaches, so a command with a network replaces it.
 async fn page(folder: &Path) -> Result<String, CommandError> {
-    let mut page = session(folder, Needs::default(), (true, true)).await?.page;
+    let mut page = session(folder, Needs::default(), true, true).await?.page;
     let port = page.as_ref().and_then(|page| Url::parse(page).ok()?.port());
     if !port.is_some_and(is_reachable) {
         if has_network() {
             Home::of_user().stop_server().map_err(CommandError::other)?;
-            page = session(folder, Needs::default(), (true, true)).await?.page;
+            page = session(folder, Needs::default(), true, true).await?.page;
         } else if page.is_some() {
             eprintln!("warning: {NO_NETWORK}");
         }

@@ -36,7 +36,8 @@ const fn switch(names: &'static str, help: &'static str, set: fn(&mut Options, b
 }
 
 const fn value(
-    (names, value): (&'static str, &'static str),
+    names: &'static str,
+    value: &'static str,
     help: &'static str,
     set: fn(&mut Options, OsString) -> Parsed,
 ) -> Flag {
@@ -58,9 +59,9 @@ pub(crate) const FLAGS: [(&str, &[Flag]); 5] = [
 
 #[rustfmt::skip]
 const MATCHING: &[Flag] = &[
-    value(("-e --regexp", "PATTERN"), "Search for this pattern; repeatable",
+    value("-e --regexp", "PATTERN", "Search for this pattern; repeatable",
         |o, v| text(v).map(|v| o.patterns.push(PatternSource::Text(v)))),
-    value(("-f --file", "FILE"), "Search for the patterns in this file, one a line; - is standard input",
+    value("-f --file", "FILE", "Search for the patterns in this file, one a line; - is standard input",
         |o, v| { o.patterns.push(PatternSource::File(v.into())); Ok(()) }),
     switch("-F --fixed-strings !--no-fixed-strings", "Take patterns as plain text", |o, on| o.fixed_strings = on),
     switch("-i --ignore-case", "Ignore case", |o, _| o.case = Case::Insensitive),
@@ -76,16 +77,16 @@ const MATCHING: &[Flag] = &[
     switch("--null-data", "Take NUL as the line ending", |o, _| (o.null_data, o.crlf) = (true, false)),
     switch("--no-unicode --no-pcre2-unicode !--unicode !--pcre2-unicode", "Match bytes instead of characters",
         |o, on| o.no_unicode = on),
-    value(("-m --max-count", "LINES"), "Stop a file after this many matching lines",
+    value("-m --max-count", "LINES", "Stop a file after this many matching lines",
         |o, v| parsed(v).map(|v| o.max_count = Some(v))),
     switch("--stop-on-nonmatch", "Stop a file at the first line without a match after one with a match",
         |o, _| (o.stop_on_nonmatch, o.multiline) = (true, false)),
-    value(("--regex-size-limit", "SIZE"), "Limit on the compiled pattern, such as 200M",
+    value("--regex-size-limit", "SIZE", "Limit on the compiled pattern, such as 200M",
         |o, v| size(v).map(|v| o.regex_size_limit = Some(v))),
-    value(("--dfa-size-limit", "SIZE"), "Limit on the pattern's cache", |o, v| size(v).map(|v| o.dfa_size_limit = Some(v))),
+    value("--dfa-size-limit", "SIZE", "Limit on the pattern's cache", |o, v| size(v).map(|v| o.dfa_size_limit = Some(v))),
     switch("-P --pcre2 !--no-pcre2", "Use PCRE2, which has look-around and backreferences",
         |o, on| o.engine = if on { Engine::Pcre2 } else { Engine::Default }),
-    value(("--engine", "ENGINE"), "default, pcre2, or auto for PCRE2 only where a pattern needs it", |o, v| {
+    value("--engine", "ENGINE", "default, pcre2, or auto for PCRE2 only where a pattern needs it", |o, v| {
         choice(v, &[("default", Engine::Default), ("pcre2", Engine::Pcre2), ("auto", Engine::Auto)]).map(|v| o.engine = v)
     }),
     switch("--auto-hybrid-regex !--no-auto-hybrid-regex", "",
@@ -98,35 +99,35 @@ const READING: &[Flag] = &[
         |o, on| o.binary = if on { Binary::Text } else { Binary::Skip }),
     switch("--binary !--no-binary", "Report binary files that match",
         |o, on| o.binary = if on { Binary::Report } else { Binary::Skip }),
-    value(("-E --encoding", "LABEL"), "Decode files from this encoding; auto goes by byte order marks, none by nothing",
+    value("-E --encoding", "LABEL", "Decode files from this encoding; auto goes by byte order marks, none by nothing",
         |o, v| decoding(v).map(|v| o.decoding = v)),
     switch("--no-encoding", "", |o, _| o.decoding = Decoding::ByMark),
     switch("-z --search-zip !--no-search-zip", "Search compressed files, with the system's programs",
         |o, on| { o.search_zip = on; o.preprocessor.take_if(|_| on); }),
-    value(("--pre", "PROGRAM"), "Search what this program prints for each file", |o, v| {
+    value("--pre", "PROGRAM", "Search what this program prints for each file", |o, v| {
         o.preprocessor = (!v.is_empty()).then(|| v.into());
         o.search_zip &= o.preprocessor.is_none();
         Ok(())
     }),
     switch("--no-pre", "", |o, _| o.preprocessor = None),
-    value(("--pre-glob", "GLOB"), "Use --pre only for these files", |o, v| text(v).map(|v| o.preprocessor_globs.push(v))),
+    value("--pre-glob", "GLOB", "Use --pre only for these files", |o, v| text(v).map(|v| o.preprocessor_globs.push(v))),
     switch("--mmap !--no-mmap", "Map files into memory", |o, on| o.mmap = Some(on)),
-    value(("-j --threads", "THREADS"), "Number of threads; 0 chooses it", |o, v| parsed(v).map(|v| o.threads = v)),
+    value("-j --threads", "THREADS", "Number of threads; 0 chooses it", |o, v| parsed(v).map(|v| o.threads = v)),
 ];
 
 #[rustfmt::skip]
 const FILES: &[Flag] = &[
-    value(("-g --glob", "GLOB"), "Search only these files, or with ! all others; repeatable",
+    value("-g --glob", "GLOB", "Search only these files, or with ! all others; repeatable",
         |o, v| text(v).map(|v| o.globs.push(v))),
-    value(("--iglob", "GLOB"), "Like --glob, ignoring case", |o, v| text(v).map(|v| o.caseless_globs.push(v))),
+    value("--iglob", "GLOB", "Like --glob, ignoring case", |o, v| text(v).map(|v| o.caseless_globs.push(v))),
     switch("--glob-case-insensitive !--no-glob-case-insensitive", "Ignore case in all globs",
         |o, on| o.globs_ignore_case = on),
-    value(("-t --type", "TYPE"), "Search only files of this type",
+    value("-t --type", "TYPE", "Search only files of this type",
         |o, v| change_types(o, v, |types, name| { types.select(name); Ok(()) })),
-    value(("-T --type-not", "TYPE"), "Skip files of this type",
+    value("-T --type-not", "TYPE", "Skip files of this type",
         |o, v| change_types(o, v, |types, name| { types.negate(name); Ok(()) })),
-    value(("--type-add", "TYPE:GLOB"), "Add a glob to a type", |o, v| change_types(o, v, |types, new| types.add_def(new))),
-    value(("--type-clear", "TYPE"), "Remove the globs of a type",
+    value("--type-add", "TYPE:GLOB", "Add a glob to a type", |o, v| change_types(o, v, |types, new| types.add_def(new))),
+    value("--type-clear", "TYPE", "Remove the globs of a type",
         |o, v| change_types(o, v, |types, name| { types.clear(name); Ok(()) })),
     switch("-. --hidden !--no-hidden", "Search hidden files and folders", |o, on| o.hidden = on),
     switch("-L --follow !--no-follow", "Follow symbolic links", |o, on| o.follow = on),
@@ -140,13 +141,13 @@ const FILES: &[Flag] = &[
         |o, on| o.without_rules.parent = on),
     switch("--no-require-git !--require-git", "Read git's ignore files outside of repositories too",
         |o, on| o.no_require_git = on),
-    value(("--ignore-file", "FILE"), "Read this ignore file too", |o, v| { o.rule_files.push(v.into()); Ok(()) }),
+    value("--ignore-file", "FILE", "Read this ignore file too", |o, v| { o.rule_files.push(v.into()); Ok(()) }),
     switch("--no-ignore-files !--ignore-files", "Do not read the files of --ignore-file", |o, on| o.no_rule_files = on),
     switch("--ignore-file-case-insensitive !--no-ignore-file-case-insensitive", "Ignore case in ignore files",
         |o, on| o.rules_ignore_case = on),
-    value(("-d --max-depth --maxdepth", "LEVELS"), "Descend at most this many levels",
+    value("-d --max-depth --maxdepth", "LEVELS", "Descend at most this many levels",
         |o, v| parsed(v).map(|v| o.max_depth = Some(v))),
-    value(("--max-filesize", "SIZE"), "Skip larger files", |o, v| size(v).map(|v| o.max_filesize = Some(v as u64))),
+    value("--max-filesize", "SIZE", "Skip larger files", |o, v| size(v).map(|v| o.max_filesize = Some(v as u64))),
     switch("--one-file-system !--no-one-file-system", "Do not enter other file systems", |o, on| o.one_file_system = on),
 ];
 
@@ -163,12 +164,12 @@ const OUTPUT: &[Flag] = &[
     switch("--type-list", "Print the types and their globs", |o, _| o.output = Output::Types),
     switch("-q --quiet", "Print nothing, and stop at the first match", |o, _| o.quiet = true),
     switch("-o --only-matching", "Print only the matched text", |o, _| o.only_matching = true),
-    value(("-r --replace", "TEXT"), "Print this in place of each match; $1 is the first group",
+    value("-r --replace", "TEXT", "Print this in place of each match; $1 is the first group",
         |o, v| text(v).map(|v| o.replacement = Some(v))),
-    value(("-C --context", "LINES"), "Lines around each match", |o, v| parsed(v).map(|v| o.limited_context().around = v)),
-    value(("-B --before-context", "LINES"), "Lines before each match",
+    value("-C --context", "LINES", "Lines around each match", |o, v| parsed(v).map(|v| o.limited_context().around = v)),
+    value("-B --before-context", "LINES", "Lines before each match",
         |o, v| parsed(v).map(|v| o.limited_context().before = Some(v))),
-    value(("-A --after-context", "LINES"), "Lines after each match",
+    value("-A --after-context", "LINES", "Lines after each match",
         |o, v| parsed(v).map(|v| o.limited_context().after = Some(v))),
     switch("--passthru --passthrough", "Print all lines",
         |o, _| o.context = Context { is_whole_file: true, ..Context::default() }),
@@ -182,31 +183,31 @@ const OUTPUT: &[Flag] = &[
     switch("-p --pretty", "Print as on a terminal",
         |o, _| (o.color, o.heading, o.line_number) = (Some(ColorChoice::Always), Some(true), Some(true))),
     switch("-0 --null", "End each path with NUL", |o, _| o.null = true),
-    value(("--sort", "KEY"), "Sort files by path, modified, accessed or created; or none", |o, v| sort(o, v, false)),
-    value(("--sortr", "KEY"), "Like --sort, descending", |o, v| sort(o, v, true)),
+    value("--sort", "KEY", "Sort files by path, modified, accessed or created; or none", |o, v| sort(o, v, false)),
+    value("--sortr", "KEY", "Like --sort, descending", |o, v| sort(o, v, true)),
     switch("--sort-files !--no-sort-files", "", |o, on| o.sort = on.then_some((SortKey::Path, false))),
-    value(("-M --max-columns", "BYTES"), "Leave out longer lines", |o, v| parsed(v).map(|v| o.max_columns = v)),
+    value("-M --max-columns", "BYTES", "Leave out longer lines", |o, v| parsed(v).map(|v| o.max_columns = v)),
     switch("--max-columns-preview !--no-max-columns-preview", "Print the start of such lines",
         |o, on| o.max_columns_preview = on),
     switch("--trim !--no-trim", "Remove white space at the start of lines", |o, on| o.trim = on),
-    value(("--color", "WHEN"), "Use colours: auto, always, ansi or never", |o, v| {
+    value("--color", "WHEN", "Use colours: auto, always, ansi or never", |o, v| {
         use ColorChoice::{Always, AlwaysAnsi, Never};
         let choices = [("auto", None), ("always", Some(Always)), ("ansi", Some(AlwaysAnsi)), ("never", Some(Never))];
         choice(v, &choices).map(|v| o.color = v)
     }),
-    value(("--colors", "SPEC"), "Change a colour, as in match:fg:blue", |o, v| parsed(v).map(|v| o.colors.push(v))),
-    value(("--hyperlink-format", "FORMAT"), "Make paths links, as in vscode or file://{path}",
+    value("--colors", "SPEC", "Change a colour, as in match:fg:blue", |o, v| parsed(v).map(|v| o.colors.push(v))),
+    value("--hyperlink-format", "FORMAT", "Make paths links, as in vscode or file://{path}",
         |o, v| parsed(v).map(|v| o.hyperlinks = v)),
-    value(("--hostname-bin", "PROGRAM"), "Take the host name for links from this program",
+    value("--hostname-bin", "PROGRAM", "Take the host name for links from this program",
         |o, v| { o.hostname_program = (!v.is_empty()).then(|| v.into()); Ok(()) }),
-    value(("--context-separator", "TEXT"), "Line between groups of lines",
+    value("--context-separator", "TEXT", "Line between groups of lines",
         |o, v| unescaped(v).map(|v| o.context_separator = Some(Some(v)))),
     switch("--no-context-separator", "Print no such line", |o, _| o.context_separator = Some(None)),
-    value(("--field-match-separator", "TEXT"), "Text between the fields of a matching line",
+    value("--field-match-separator", "TEXT", "Text between the fields of a matching line",
         |o, v| unescaped(v).map(|v| o.match_field_separator = Some(v))),
-    value(("--field-context-separator", "TEXT"), "Text between the fields of other lines",
+    value("--field-context-separator", "TEXT", "Text between the fields of other lines",
         |o, v| unescaped(v).map(|v| o.context_field_separator = Some(v))),
-    value(("--path-separator", "BYTE"), "Byte between the names in a path", |o, v| match unescaped(v)?[..] {
+    value("--path-separator", "BYTE", "Byte between the names in a path", |o, v| match unescaped(v)?[..] {
         [_, _, ..] => Err("expected one byte".to_owned()),
         ref byte => { o.path_separator = byte.first().copied(); Ok(()) }
     }),
@@ -225,7 +226,7 @@ const OTHER: &[Flag] = &[
     switch("--no-config", "Do not read flags from the file in RIPGREP_CONFIG_PATH", |o, _| o.no_config = true),
     switch("--no-messages !--messages", "Do not report files that cannot be read", |o, on| o.no_messages = on),
     switch("--no-ignore-messages !--ignore-messages", "Do not report invalid ignore files", |o, on| o.no_ignore_messages = on),
-    value(("--generate", "KIND"), "Print a file for the name rg: man, or complete-bash, -zsh, -fish or -powershell",
+    value("--generate", "KIND", "Print a file for the name rg: man, or complete-bash, -zsh, -fish or -powershell",
         |o, v| generated(v).map(|v| o.output = Output::Generated(v))),
     switch("-h --help", "Print help", |o, _| o.about = Some(About::Help)),
     switch("-V", "", |o, _| o.about = Some(About::ShortVersion)),

@@ -187,7 +187,8 @@ impl<'a> Indexes<'a> {
     fn stored<T>(
         &self,
         index: &Index,
-        (path, source): (&str, &Source),
+        path: &str,
+        source: &Source,
         read: impl FnOnce(&Meanings) -> Option<T>,
     ) -> Option<T> {
         let (block, at) = Directory::file_block(index.listing.number(path, source)?);
@@ -196,7 +197,7 @@ impl<'a> Indexes<'a> {
     }
 
     fn occurrences(&self, index: &Index, path: &str, source: &Source) -> Option<Vec<Occurrence>> {
-        let mut found = self.stored(index, (path, source), |all| all.decode(&source.text))?;
+        let mut found = self.stored(index, path, source, |all| all.decode(&source.text))?;
         if source.text.starts_with(BYTE_ORDER_MARK) {
             for first in found.iter_mut().take_while(|one| one.range.start == 0) {
                 first.range.start = BYTE_ORDER_MARK.len() as u32;
@@ -220,7 +221,7 @@ impl<'a> Indexes<'a> {
         }
         let file = known.index.files(defining_files.get(..1)?).pop()?;
         let source = self.indexed_source(&known.index, &file)?;
-        self.stored(&known.index, (&*file.path, &*source), |meanings| {
+        self.stored(&known.index, &file.path, &source, |meanings| {
             let hover = meanings.hover(&source.text, known.number);
             hover.map_err(|error| self.unreadable(known.index.upload.id, &error)).ok()?
         })

@@ -89,7 +89,8 @@ impl RepositoryLists {
     /// Returns whether the catalog confirms that a search loses nothing without these shards. Blocks.
     pub(crate) fn lacks_nothing(
         &self,
-        (manager, access): (&Arc<RepoManager>, &Access),
+        manager: &Arc<RepoManager>,
+        access: &Access,
         caller: &Actor,
         request: &Request,
         shards: &HashSet<u32>,

@@ -46,7 +46,8 @@ pub struct Listing {
 impl Listing {
     /// With `words`, each file begins with its best line for that query. The results should then have a line of context.
     pub fn new(
-        (form, lines): (Form, Lines),
+        form: Form,
+        lines: Lines,
         colors: bool,
         query: String,
         words: Option<String>,
@@ -54,7 +55,7 @@ impl Listing {
         paths: LocalPaths,
     ) -> Self {
         let out = BufWriter::with_capacity(OUTPUT_BYTES, io::stdout());
-        let mut printer = Printer::new(out, (form, lines), colors, io::stdout().is_terminal());
+        let mut printer = Printer::new(out, form, lines, colors, io::stdout().is_terminal());
         (printer.local, printer.query, printer.words) = (paths, query, words);
         Self {
             printer,

@@ -96,7 +96,7 @@ struct Line<'a> {
 }
 
 impl<W: Write> Printer<W> {
-    pub(crate) fn new(out: W, (form, lines): (Form, Lines), colors: bool, terminal: bool) -> Self {
+    pub(crate) fn new(out: W, form: Form, lines: Lines, colors: bool, terminal: bool) -> Self {
         Self {
             out,
             form,

@@ -262,8 +262,9 @@ impl Gathering<'_> {
     /// When the gap remains, and the answer must be complete.
     fn confirm(&mut self, gap: Gap) -> Result<Option<Gap>, GatherFailure> {
         let shards: HashSet<u32> = gap.shards().collect();
-        let node = (self.cluster.manager(), &**self.access);
-        if self.repositories.lacks_nothing(node, self.caller, self.request, &shards) {
+        let manager = self.cluster.manager();
+        if self.repositories.lacks_nothing(manager, self.access, self.caller, self.request, &shards)
+        {
             self.harmless.push(gap);
             return Ok(None);
         }

@@ -52,16 +52,17 @@ fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -
 }
 
 fn printed(form: Form, colors: bool, terminal: bool, results: &[SearchResult]) -> String {
-    printed_lines((form, Lines::default()), colors, terminal, results)
+    printed_lines(form, Lines::default(), colors, terminal, results)
 }
 
 fn printed_lines(
-    form: (Form, Lines),
+    form: Form,
+    lines: Lines,
     colors: bool,
     terminal: bool,
     results: &[SearchResult],
 ) -> String {
-    let mut printer = Printer::new(Vec::new(), form, colors, terminal);
+    let mut printer = Printer::new(Vec::new(), form, lines, colors, terminal);
     for result in results {
         printer.result(result).unwrap();
     }
@@ -174,7 +175,7 @@ fn lines_of_a_file_are_chosen_as_ripgrep_does() {
             "o/r:a\x002:two two\n",
         ),
     ] {
-        assert_eq!(printed_lines((form, lines), false, false, &found), expected, "{lines:?}");
+        assert_eq!(printed_lines(form, lines, false, false, &found), expected, "{lines:?}");
     }
 }
 
@@ -183,7 +184,7 @@ fn a_file_with_very_many_matches_is_shortened_for_people() {
     let ranges: Vec<(u64, u64)> = (0..50).map(|line| (line * 2, line * 2 + 1)).collect();
     let found = [result("a", &"x\n".repeat(50), (0, 1), &ranges)];
     let short = Lines { is_short: true, ..Lines::default() };
-    let text = printed_lines((Form::Grouped, short), false, true, &found);
+    let text = printed_lines(Form::Grouped, short, false, true, &found);
     assert_eq!(text.lines().count(), 22);
     assert!(text.contains("\n20:x\n+30 matches in this file"), "{text}");
     assert_eq!(printed(Form::Grouped, false, true, &found).lines().count(), 51);
@@ -193,13 +194,13 @@ fn a_file_with_very_many_matches_is_shortened_for_people() {
     let name = "x".to_owned();
     let kind = "function".to_owned();
     defining.chunks[0].symbols.push(Symbol { name, kind, container: None, range });
-    let text = printed_lines((Form::Grouped, short), false, true, &[defining]);
+    let text = printed_lines(Form::Grouped, short, false, true, &[defining]);
     assert!(text.contains("\n19:x\n45:x\n+30 matches in this file"), "{text}");
 }
 
 /// Prints a result with one matching line for each origin.
 fn printed_from(form: Form, origins: &[Value]) -> String {
-    let mut printer = Printer::new(Vec::new(), (form, Lines::default()), false, false);
+    let mut printer = Printer::new(Vec::new(), form, Lines::default(), false, false);
     for origin in origins {
         let mut found = result("a.rs", "two", (0, 1), &[(0, 3)]);
         found.chunks[0].ranges[0].start.line = 1;
