@@ -37,8 +37,11 @@ async fn identify(
     headers: &HeaderMap,
     extensions: &Extensions,
 ) -> Result<Option<Arc<Actor>>, ProxyFailure> {
+    if !access.has_proxy() {
+        return Ok(None);
+    }
     // A request that another node has forwarded has no client here, so its headers name nobody.
-    let Some(client) = extensions.get::<Client>().filter(|_| access.has_proxy()) else {
+    let Some(client) = extensions.get::<Client>() else {
         return Ok(None);
     };
     // The future is large, and without the box every request would copy it.
@@ -51,7 +54,10 @@ pub async fn person_name(
     headers: &HeaderMap,
     extensions: &Extensions,
 ) -> Option<(String, String)> {
-    let client = extensions.get::<Client>().filter(|_| access.has_proxy())?;
+    if !access.has_proxy() {
+        return None;
+    }
+    let client = extensions.get::<Client>()?;
     Box::pin(access.proxied_name(headers, client.peer)).await
 }
 

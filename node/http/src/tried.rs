@@ -57,9 +57,12 @@ impl TriedRepository {
         limit: usize,
     ) -> Result<Vec<Self>, Problem> {
         let mut all: Vec<Self> = Vec::new();
-        let policies = state.access.policies_in_force().filter(|_| state.access.applies_to(caller));
-        let mut has_more =
-            policies.is_none_or(|all| all.has_permit_for(caller, Action::SearchRepository));
+        let mut has_more = match state.access.policies_in_force() {
+            Some(policies) if state.access.applies_to(caller) => {
+                policies.has_permit_for(caller, Action::SearchRepository)
+            }
+            _ => true,
+        };
         while has_more && all.len() < limit {
             let filter = ListFilter {
                 tenant: caller.tenant.clone(),

@@ -107,8 +107,9 @@ pub(crate) async fn note_alerts(
     };
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();
-        let rewrite = Note::of_alert(alert).rewrite.filter(|_| number < MAX_SUGGESTIONS);
-        if let Some(rewrite) = rewrite.as_deref().map(tool_query)
+        let rewrite = Note::of_alert(alert).rewrite;
+        if number < MAX_SUGGESTIONS
+            && let Some(rewrite) = rewrite.as_deref().map(tool_query)
             && refuse_count(&rewrite).is_ok()
             && !probe(api, &rewrite, 1).await?.results.is_empty()
         {

@@ -118,9 +118,11 @@ pub(crate) async fn definitions(
             answer.note(format!("no definition is named exactly {}", typed.join(" or ")));
             continue;
         }
-        for (typed, one) in typed.iter().zip(&names.0).filter(|_| !has_more) {
-            if page.found.results.iter().all(|file| one.symbols(file).is_empty()) {
-                answer.note(format!("no definition is named exactly {typed}"));
+        if !has_more {
+            for (typed, one) in typed.iter().zip(&names.0) {
+                if page.found.results.iter().all(|file| one.symbols(file).is_empty()) {
+                    answer.note(format!("no definition is named exactly {typed}"));
+                }
             }
         }
         let view = if has_more || count > MAX_WHOLE * typed.len() {
@@ -261,7 +263,7 @@ impl<'a> Printer<'a> {
         scope: Option<String>,
     ) {
         numbers.retain(|line| self.shown.insert(*line));
-        let note = note.filter(|_| numbers.len() > 1);
+        let note = if numbers.len() > 1 { note } else { None };
         let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));
         let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
         let indent = indentation(numbered.iter().map(|(_, text)| *text));

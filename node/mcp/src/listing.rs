@@ -247,7 +247,9 @@ impl<'a> Layout<'a> {
         results: &mut Results,
         answer: &mut Answer,
     ) -> Result<(), Failure> {
-        if let Some(files) = results.leading_passages().filter(|_| self.shortens_passages()) {
+        if self.shortens_passages()
+            && let Some(files) = results.leading_passages()
+        {
             let is_whole = matches!(self.view, View::Enclosing(_));
             self.chosen = choose(api, &self.query, files, is_whole, answer).await?;
             let count = files.len() as u64;
@@ -338,12 +340,15 @@ impl<'a> Layout<'a> {
 
     /// Returns the number of matching lines that are shown of a result with `length` rows.
     fn cap(&self, rank: Rank, length: Option<usize>) -> Option<usize> {
+        if self.shows_matches(rank)
+            && let Some(brief) = self.brevity.cap(rank.position == 0, rank.is_secondary)
+        {
+            return Some(brief);
+        }
         let hides_nothing = rank.section == Section::Main
             && self.has_few_lines
             && length.is_some_and(|length| length <= MANY_MATCHES);
-        let usual = self.view.cap(rank.section, self.files).filter(|_| !hides_nothing);
-        let brief = self.brevity.cap(rank.position == 0, rank.is_secondary);
-        brief.filter(|_| self.shows_matches(rank)).or(usual)
+        if hides_nothing { None } else { self.view.cap(rank.section, self.files) }
     }
 
     fn worths(&self, result: &SearchResult) -> LineWorths {
@@ -416,7 +421,7 @@ pub(crate) async fn write(
     let mut count = 0;
     let mut files = 0;
     let mut rest = None;
-    let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
+    let prefix = if matches!(view, View::Paths) { None } else { known_prefix(&results.query) };
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let position = count;
         let files_before = files;

@@ -73,7 +73,9 @@ pub(crate) async fn at(
     if task == Task::References || arguments.then().is_some() {
         uses = find(api, Lookup::References, position, &mut answer).await?;
     }
-    if let Some(hover) = definitions.hover.as_ref().filter(|_| definitions.results.is_empty()) {
+    if definitions.results.is_empty()
+        && let Some(hover) = &definitions.hover
+    {
         answer.heading(hover.clone());
     }
     let places =

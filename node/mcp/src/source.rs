@@ -107,7 +107,8 @@ impl Source {
         if is_obvious(inner) || between.all(|other| shown.contains(&other)) {
             return None;
         }
-        let container = inner.container.filter(|_| !self.container(inner).is_some_and(is_obvious));
+        let has_obvious_container = self.container(inner).is_some_and(is_obvious);
+        let container = if has_obvious_container { None } else { inner.container };
         Some(format!("in {}", self.place(&Definition { container, ..inner.clone() })))
     }
 

@@ -52,7 +52,9 @@ async fn connections(call: &Call, tenant: &str) -> Result<Vec<Connection>, Probl
 
 /// Returns the forge that a request names, by default the only one. A URL may go on with an owner.
 fn choose<'a>(forges: &'a BTreeSet<String>, named: Option<&str>) -> Option<&'a String> {
-    let Some(named) = named else { return forges.first().filter(|_| forges.len() == 1) };
+    let Some(named) = named else {
+        return if forges.len() == 1 { forges.first() } else { None };
+    };
     let place = format!("{}/", forge_name(named));
     forges.iter().rfind(|forge| place.starts_with(&format!("{forge}/")))
 }

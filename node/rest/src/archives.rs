@@ -179,11 +179,13 @@ pub(crate) async fn usage(
     call: Call,
     Parameters(parameters): Parameters<UsageParameters>,
 ) -> Result<Json<Usage>, Problem> {
-    let days = parameters.days.unwrap_or(DEFAULT_DAYS);
-    let days = u32::try_from(days).ok().filter(|_| (1..=MAX_DAYS).contains(&days));
-    let days = days.ok_or_else(|| {
-        Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}"))
-    })?;
+    let requested = parameters.days.unwrap_or(DEFAULT_DAYS);
+    let days = match u32::try_from(requested) {
+        Ok(days) if (1..=MAX_DAYS).contains(&requested) => days,
+        _ => {
+            return Err(Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}")));
+        }
+    };
     call.state.access.refresh_readers().await?;
     let known = call.may_find();
     let known = if finds_everything(&call.state, &call.caller) { None } else { Some(&known as _) };

@@ -98,7 +98,8 @@ pub(crate) async fn list(
             Err(unreadable) => convert::access::unreadable_audit_entry(unreadable),
         });
     }
-    let next_cursor = records.last().filter(|_| more).map(|last| last.sequence.to_string());
+    let next_cursor =
+        if more { records.last().map(|last| last.sequence.to_string()) } else { None };
     Ok(Json(AuditList { records, next_cursor }))
 }
 

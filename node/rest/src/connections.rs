@@ -176,7 +176,7 @@ pub(crate) async fn show(call: Call, _: NoParameters) -> Result<Json<Connection>
     let found = find(&call).await?;
     let secrets = call.forges.webhook_secrets(found.id).await?;
     let path = webhook_path(&found.kind, found.id);
-    let secret = secrets.into_iter().next().filter(|_| found.kind != Kind::List.as_str());
+    let secret = if found.kind == Kind::List.as_str() { None } else { secrets.into_iter().next() };
     let webhook = secret.map(|secret| Webhook { path, secret });
     let connected = Connected::read(&call, &found).await?;
     let errors = connected.errors(&call, &found).await?;

@@ -159,8 +159,9 @@ pub(crate) async fn forward(
 ) -> Result<Forwarding, Problem> {
     let Call { state, caller, .. } = call;
     let is_forwarded = ForwardedActor::find(request.extensions()).is_some();
-    let Some(cluster) = state.cluster.as_ref().filter(|_| !is_forwarded) else {
-        return Ok(Forwarding::Here(request));
+    let cluster = match &state.cluster {
+        Some(cluster) if !is_forwarded => cluster,
+        _ => return Ok(Forwarding::Here(request)),
     };
     let place = cluster.wait_for_location(id, Instant::now() + SHARD_OPEN_TIMEOUT).await;
     if let Location::Here = place {

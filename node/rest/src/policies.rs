@@ -172,8 +172,10 @@ fn permission_change(change: policy::PermissionChange) -> PermissionChange {
 }
 
 fn visitor_changes(state: &ServerState, new: &PolicyEvaluator) -> Vec<PermissionChange> {
-    let in_force = state.access.policies_in_force().filter(|_| state.access.has_visitors());
-    let changes = in_force.map(|in_force| in_force.visitor_changes(new)).unwrap_or_default();
+    let changes = match state.access.policies_in_force() {
+        Some(in_force) if state.access.has_visitors() => in_force.visitor_changes(new),
+        _ => Vec::new(),
+    };
     let shown = changes.into_iter().map(|change| PermissionChange {
         kind: "user".to_owned(),
         name: VISITOR.to_owned(),

@@ -120,7 +120,8 @@ pub(crate) async fn list(
     let mut found = visible_repositories(&call.state, &call.caller, filter).await?;
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
-    let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
+    let next_cursor =
+        if more { found.last().map(|last| encode_cursor(last.name.as_bytes())) } else { None };
     let note = if found.is_empty() {
         absence_hint(&call.state.access, &call.caller)
     } else {

@@ -133,7 +133,7 @@ pub(crate) async fn list(
     }
     let more = found.len() > limit;
     found.truncate(limit);
-    let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
+    let next_cursor = if more { found.last().map(|last| last.id.to_string()) } else { None };
     let requests = found.into_iter().map(|request| shown(&call, request)).collect();
     Ok(Json(RequestList { requests, next_cursor }))
 }

@@ -89,7 +89,7 @@ pub(crate) async fn list(
     };
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
-    let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
+    let next_cursor = if more { found.last().map(|last| last.id.to_string()) } else { None };
     let mut tokens = Vec::with_capacity(found.len());
     for stored in found {
         let (record, suspended) = call.state.access.effective_token(stored).await?;

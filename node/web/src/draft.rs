@@ -114,8 +114,9 @@ impl Draft {
 
     /// Returns the error of a field, or of the whole form if `field` is empty.
     pub(crate) fn error(&self, field: &str) -> Html {
-        let Some((_, text)) = self.error.as_ref().filter(|_| self.field == field) else {
-            return Html::default();
+        let text = match &self.error {
+            Some((_, text)) if self.field == field => text,
+            _ => return Html::default(),
         };
         let focus = if field.is_empty() { " tabindex=\"-1\" autofocus" } else { "" };
         Html(format!("<p class=\"error\" id=\"wrong\" role=\"alert\"{focus}>{text}</p>"))

@@ -33,7 +33,7 @@ pub(crate) fn shown(problem: Problem, mut response: Response) -> Response {
         // The page has a link in place of the hint.
         detail: message(body.detail.trim_end_matches(SIGN_IN_HINT).trim_end_matches("; ")),
         request_id: &body.request_id,
-        sign_in: frame.sign_in.as_deref().filter(|_| body.status == 404),
+        sign_in: if body.status == 404 { frame.sign_in.as_deref() } else { None },
         is_unlinked: body.status == 404 && body.detail.contains(UNLINKED_PREFIX),
     };
     let Ok(page) = frame.send(&page) else { return response };

@@ -128,13 +128,13 @@ pub(crate) async fn admit(
                 .into_response();
         }
         Err(SignInFailure::Missing | SignInFailure::Invalid | SignInFailure::Paused) => {
-            match client::visitor(&state.access, request.extensions()).filter(|_| is_open(&request))
+            if let Some(caller) = client::visitor(&state.access, request.extensions())
+                && is_open(&request)
             {
-                Some(caller) => caller,
-                None => {
-                    let sign_in = sign_in_link(&request);
-                    return signed_out(request, sign_in).await;
-                }
+                caller
+            } else {
+                let sign_in = sign_in_link(&request);
+                return signed_out(request, sign_in).await;
             }
         }
     };
@@ -170,8 +170,11 @@ fn is_open(request: &Request) -> bool {
 }
 
 fn sign_in_link(request: &Request) -> String {
-    let page = request.uri().path_and_query().filter(|_| request.method().is_safe());
-    links::sign_in(page.map_or("/", |page| page.as_str()))
+    let page = match request.uri().path_and_query() {
+        Some(page) if request.method().is_safe() => page.as_str(),
+        _ => "/",
+    };
+    links::sign_in(page)
 }
 
 impl Visitor {

@@ -104,7 +104,9 @@ pub(super) fn parse(input: &str, default: PatternType) -> Result<Search, String>
     let is_of_history = |option: &Setting| {
         option.qualifier == Qualifier::Type && matches!(&*option.value, "diff" | "commit")
     };
-    if let Some(name) = reader.of_commits.filter(|_| !reader.options.iter().any(is_of_history)) {
+    if let Some(name) = reader.of_commits
+        && !reader.options.iter().any(is_of_history)
+    {
         return Err(format!("`{name}:` applies to commits; add `type:diff` or `type:commit`"));
     }
     Ok(reader.finish(all_of(parts)))

@@ -81,7 +81,7 @@ fn next(
     {
         return Ok((Token::Pattern { text, is_regex: delimiter == '/' }, length));
     }
-    let together = balanced_word_length(rest).filter(|_| kind != PatternType::Keyword);
+    let together = if kind == PatternType::Keyword { None } else { balanced_word_length(rest) };
     let length = together.unwrap_or_else(|| word(rest, parentheses));
     let is_regex = kind == PatternType::Regexp;
     let mut text = rest[..length].to_owned();

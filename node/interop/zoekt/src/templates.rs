@@ -39,8 +39,10 @@ fn known(url: &str) -> Option<Templates> {
         _ => return None,
     };
     // The port of an SSH URL is not the port of the web server.
-    let port = url.port().filter(|_| url.scheme().starts_with("http"));
-    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let port = match url.port() {
+        Some(port) if url.scheme().starts_with("http") => format!(":{port}"),
+        _ => String::new(),
+    };
     let scheme = if url.scheme() == "http" { "http" } else { "https" };
     let path = url.path().trim_end_matches('/').trim_end_matches(".git");
     let root = format!("{scheme}://{host}{port}{path}");

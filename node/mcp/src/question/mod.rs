@@ -124,7 +124,9 @@ fn print(ranked: &[Candidate<'_>], is_whole: bool) -> Vec<(usize, Vec<Row>)> {
     }
     let mut chosen = Vec::new();
     for (file, printer, mut named) in files {
-        named.extend(file.passage_outside_functions().filter(|_| file.position == 0));
+        if file.position == 0 {
+            named.extend(file.passage_outside_functions());
+        }
         let mut rows = printer.rows;
         rows.extend((!named.is_empty()).then(|| Row::plain(format!("see {}", named.join(", ")))));
         chosen.push((file.position, rows));

@@ -124,5 +124,6 @@ fn innermost<'a>(folders: &[&'a Path], path: &Path) -> Option<&'a Path> {
 fn in_pasted_text<'a>(arguments: &Arguments, trees: &[&'a Path]) -> Option<&'a Path> {
     let text = arguments.text("query")?;
     let named = trees.iter().copied().filter(|tree| text.contains(&format!("{}/", tree.display())));
-    named.max_by_key(|tree| tree.as_os_str().len()).filter(|_| may_be_pasted(&tool_query(text)))
+    let innermost = named.max_by_key(|tree| tree.as_os_str().len())?;
+    if may_be_pasted(&tool_query(text)) { Some(innermost) } else { None }
 }

@@ -55,10 +55,13 @@ pub(super) fn find(
             _ => argument == "filter" && token.kind != TokenKind::Qualified,
         });
         for token in terms.filter(|token| token.value.starts_with('/')).take(MAX_PATHS) {
-            let path = inside(&token.value).filter(|_| !exists_below(current, &token.value));
-            let term = Some(token.position);
-            let is_negated = token.is_negated;
-            found.extend(path.map(|path| AbsolutePath { argument, term, is_negated, path }));
+            if let Some(path) = inside(&token.value)
+                && !exists_below(current, &token.value)
+            {
+                let term = Some(token.position);
+                let is_negated = token.is_negated;
+                found.push(AbsolutePath { argument, term, is_negated, path });
+            }
         }
     }
     Ok(found)

@@ -43,7 +43,7 @@ pub(crate) fn account_link(link: catalog::AccountLink) -> AccountLink {
         forge: link.forge,
         login: link.login,
         // The id of a claimed name is known only if it reads a repository, which may be hidden from the caller.
-        account_id: link.account_id.filter(|_| link.source != LinkSource::Claim),
+        account_id: if link.source == LinkSource::Claim { None } else { link.account_id },
         source: link.source.as_str().to_owned(),
         created_at: time_of(link.created_at),
         created_by: link.created_by,

@@ -19,7 +19,7 @@ pub(crate) fn saved_alert(
         id: alert.id.to_string(),
         channels: channels.map(described).collect(),
         // The time would reveal activity in repositories that other readers may not see.
-        last_event_at: alert.last_event_at.filter(|_| alert.owner == reader).map(time_of),
+        last_event_at: if alert.owner == reader { alert.last_event_at.map(time_of) } else { None },
         name: alert.name,
         query: alert.query,
         owner: alert.owner,

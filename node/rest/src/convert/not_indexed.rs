@@ -8,14 +8,15 @@ use aeterna_repo as repo;
 pub(crate) fn files(mut files: Vec<repo::NotIndexed>, limit: usize) -> NotIndexedList {
     let more = files.len() > limit;
     files.truncate(limit);
-    let next_cursor = files.last().filter(|_| more).map(|last| encode_cursor(&last.path));
+    let next_cursor = if more { files.last().map(|last| encode_cursor(&last.path)) } else { None };
     NotIndexedList { files: files.into_iter().map(not_indexed_file).collect(), next_cursor }
 }
 
 pub(crate) fn changes(mut changes: Vec<OmittedChange>, limit: usize) -> NotIndexedList {
     let more = changes.len() > limit;
     changes.truncate(limit);
-    let next_cursor = changes.last().filter(|_| more).map(|last| encode_cursor(&last.position));
+    let next_cursor =
+        if more { changes.last().map(|last| encode_cursor(&last.position)) } else { None };
     let file = |OmittedChange { commit, path, reason, .. }| {
         let mut file = not_indexed_file(repo::NotIndexed { path, reason, revisions: vec![commit] });
         if reason == OmitReason::TooLarge {
@@ -32,7 +33,7 @@ pub(crate) fn excluded_files(
 ) -> NotIndexedList {
     let more = files.len() > limit;
     files.truncate(limit);
-    let next_cursor = files.last().filter(|_| more).map(|last| encode_cursor(&last.path));
+    let next_cursor = if more { files.last().map(|last| encode_cursor(&last.path)) } else { None };
     let file = |file: repo::manager::ExcludedFile| {
         let (path, path_base64) = text_of(file.path);
         let reason = "excluded".to_owned();

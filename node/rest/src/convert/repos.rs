@@ -20,7 +20,7 @@ pub(crate) fn with_archive_status(
     let Some((status, stage)) = status.zip(stage) else { return shown };
     shown.state = stage.as_str().to_owned();
     shown.pinned = status.is_pinned;
-    let archive = status.archive.as_ref().filter(|_| stage == repo::Stage::Archived);
+    let archive = if stage == repo::Stage::Archived { status.archive.as_ref() } else { None };
     shown.archive = archive.map(api_archive);
     let history_archive = status.archive.as_ref().filter(|archive| archive.keeps_text());
     shown.history_archive = history_archive.map(api_archive);

@@ -181,8 +181,13 @@ impl<'q> List<'q> {
 fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
     choice.terms.iter().copied().find(|term| {
         qualified(term).is_some_and(|(qualifier, given)| {
-            let language = Language::from_name(&given).filter(|_| qualifier == Qualifier::Language);
-            value.eq_ignore_ascii_case(language.map_or(&*given, |language| language.name()))
+            if qualifier == Qualifier::Language
+                && let Some(language) = Language::from_name(&given)
+            {
+                value.eq_ignore_ascii_case(language.name())
+            } else {
+                value.eq_ignore_ascii_case(&given)
+            }
         })
     })
 }
@@ -205,7 +210,10 @@ pub fn values_of(
     // Authors of issues and pull requests are filtered by login name, without an e-mail address.
     let is_login = qualifier == Qualifier::Author && matches!(about, About::Tickets(_));
     let values = values.iter().map(|FacetValue { value, count }| {
-        let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
+        let name = match value.split_once(" <") {
+            Some((login, _)) if is_login => login,
+            _ => value.as_str(),
+        };
         (name, *count)
     });
     let values: Vec<(&str, u64)> = values.collect();
@@ -298,7 +306,10 @@ impl Value {
 
     /// Splits a long name of a repository or folder before its last part, which is shortened last.
     fn parts(&self) -> Option<(&str, &str)> {
-        let slash = self.name.trim_end_matches('/').rfind('/').filter(|_| self.is_long())?;
+        if !self.is_long() {
+            return None;
+        }
+        let slash = self.name.trim_end_matches('/').rfind('/')?;
         Some(self.name.split_at(slash))
     }
 

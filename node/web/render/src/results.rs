@@ -234,9 +234,11 @@ fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room:
     let first = best(&chunks);
     let lacks_parent = is_pinned && result.submodule.is_none();
     let is_selectable = result.page.is_none() && result.path_base64.is_none() && !lacks_parent;
-    let all = narrowed
-        .filter(|_| is_cut && is_selectable && listing.kind != Kind::Places)
-        .map(|narrowed| links::search(in_file(narrowed, result).text()));
+    let links_to_all = is_cut && is_selectable && listing.kind != Kind::Places;
+    let all = match narrowed {
+        Some(narrowed) if links_to_all => Some(links::search(in_file(narrowed, result).text())),
+        _ => None,
+    };
     let has_last_change = result.page.is_none()
         && result.pull_request.is_none()
         && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));

@@ -38,10 +38,12 @@ fn one_on_each_line(visitor: &Visitor, text: &str) -> String {
 
 impl PersonForm {
     pub(super) fn new(visitor: &Visitor) -> Self {
-        let policies =
-            visitor.state.access.policies_in_force().filter(|_| visitor.may(Action::ViewPolicies));
-        let other_roles =
-            policies.iter().flat_map(|policies| policies.roles()).map(str::to_owned).collect();
+        let other_roles = match visitor.state.access.policies_in_force() {
+            Some(policies) if visitor.may(Action::ViewPolicies) => {
+                policies.roles().into_iter().map(str::to_owned).collect()
+            }
+            _ => BTreeSet::new(),
+        };
         Self { other_roles, ..Self::default() }
     }
 

@@ -67,7 +67,8 @@ impl PoliciesPage {
     async fn load(visitor: &Visitor, wanted: PolicyParameters) -> Result<Self, Problem> {
         let access = &visitor.state.access;
         let is_from_files = access.is_on() && access.policy_version().is_none();
-        let policies = read(visitor, wanted.version.filter(|_| !is_from_files)).await?;
+        let shown_version = if is_from_files { None } else { wanted.version };
+        let policies = read(visitor, shown_version).await?;
         let versions = if is_from_files {
             Vec::new()
         } else {
@@ -79,7 +80,7 @@ impl PoliciesPage {
             let state = &visitor.state;
             let caller = &visitor.caller;
             let mut earlier = in_force.mentions().clone();
-            if let Some(version) = policies.version.version.checked_sub(1).filter(|_| is_saved) {
+            if is_saved && let Some(version) = policies.version.version.checked_sub(1) {
                 let before = read(visitor, Some(version)).await?.documents;
                 earlier.retain(|mention| {
                     before.values().any(|text| text.contains(&format!("\"{}\"", mention.text())))

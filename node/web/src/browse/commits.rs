@@ -349,8 +349,11 @@ async fn comparison(
     let compared =
         wanted.narrowed(revision_parameters(ancestor.as_deref().unwrap_or(base), revision));
     let cursor = wanted.cursor.as_deref();
-    let commits = found.commits.into_iter().filter(|_| cursor.is_none());
-    let commits: Vec<Row> = commits.map(|commit| Row::new(name, commit)).collect();
+    let commits: Vec<Row> = if cursor.is_none() {
+        found.commits.into_iter().map(|commit| Row::new(name, commit)).collect()
+    } else {
+        Vec::new()
+    };
     Ok(Comparison {
         ahead: text::exactly(ahead as u64, "commit", "commits"),
         behind: (behind > 0).then(|| text::exactly(behind as u64, "commit", "commits")),

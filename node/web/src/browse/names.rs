@@ -163,7 +163,7 @@ impl Lookup<'_> {
                 Kind::Implementations => Some(MAX_FILES),
                 _ => (self.wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
             },
-            cursor: self.wanted.cursor.clone().filter(|_| kind == Kind::References),
+            cursor: if kind == Kind::References { self.wanted.cursor.clone() } else { None },
         };
         let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
         match self.visitor.get::<Navigation>(&uri).await {
@@ -272,7 +272,9 @@ impl Lookup<'_> {
             }
         }
         // A repository whose default branch is not indexed is searched at its first revision.
-        if let Some(query) = elsewhere.filter(|_| files.is_empty()) {
+        if files.is_empty()
+            && let Some(query) = elsewhere
+        {
             let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
             gaps.extend(gaps_of(&answer));
             for file in answer.results {

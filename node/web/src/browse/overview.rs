@@ -97,8 +97,10 @@ pub(crate) async fn describe(
     let mut missing = Vec::new();
     let mut with_examples = 0;
     for (at, repository) in repositories.iter().enumerate() {
-        let revision = repository.revisions.first().filter(|_| repository.state != "archived");
-        let Some(revision) = revision else { continue };
+        if repository.state == "archived" {
+            continue;
+        }
+        let Some(revision) = repository.revisions.first() else { continue };
         let key = Key {
             id: repository.id.clone(),
             commit: revision.commit.clone(),

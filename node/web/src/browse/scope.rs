@@ -156,11 +156,10 @@ pub(crate) async fn search_from(
 
 /// Returns the reason why an answer may lack results.
 pub(crate) fn gap(answer: &SearchAnswer) -> Option<String> {
-    answer
-        .skipped
-        .first()
-        .filter(|_| !answer.complete)
-        .map(aeterna_node_api::search::Skipped::sentence)
+    if answer.complete {
+        return None;
+    }
+    answer.skipped.first().map(aeterna_node_api::search::Skipped::sentence)
 }
 
 #[cfg(test)]

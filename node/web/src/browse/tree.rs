@@ -135,7 +135,9 @@ async fn opened(visitor: &Visitor, at: &Location, listings: Listings) -> Result<
     let deepest = folders.len().saturating_sub(1);
     for (depth, (mut entries, folder)) in folders.into_iter().zip(&paths).enumerate().rev() {
         is_current |= depth + 1 == current;
-        if let Some(only) = only_folder(&entries).filter(|_| (1..deepest).contains(&depth)) {
+        if (1..deepest).contains(&depth)
+            && let Some(only) = only_folder(&entries)
+        {
             joined = format!("/{}{joined}", only.name);
             continue;
         }

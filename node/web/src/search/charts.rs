@@ -254,8 +254,11 @@ impl ChartPage {
                 .number()
                 .map_or(100.0, |count| (1000.0 * count as f64 / end).ceil() / 10.0),
             tick: (rows.len() - 1 - at).is_multiple_of(every).then(|| {
-                let month = row.value.rsplit_once('-').filter(|_| !is_weekly);
-                text::date(month.map_or(&*row.value, |(month, _)| month))
+                let date = match row.value.rsplit_once('-') {
+                    Some((month, _)) if !is_weekly => month,
+                    _ => &*row.value,
+                };
+                text::date(date)
             }),
         };
         let mut figures = rows.iter().map(|row| row.matches).chain(table.sum);

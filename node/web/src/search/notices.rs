@@ -68,11 +68,12 @@ impl Shown {
             sentence: code::note(&note, is_of_default_branches),
             warns: note.is_gap || is_unlinked,
             is_unlinked,
-            rewrite: note
-                .rewrite
-                .zip(query)
-                .filter(|_| !has_link)
-                .map(|(rewrite, query)| (links::in_order(links::search(&rewrite), query), rewrite)),
+            rewrite: match (note.rewrite, query) {
+                (Some(rewrite), Some(query)) if !has_link => {
+                    Some((links::in_order(links::search(&rewrite), query), rewrite))
+                }
+                _ => None,
+            },
         }
     }
 }

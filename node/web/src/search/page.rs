@@ -423,7 +423,7 @@ async fn shown(
     let filtered = if exactly.is_some() { typed } else { &query };
     let places = Listing::new(visitor.is_local, query.clone(), Kind::Places);
     let listing = Listing::new(visitor.is_local, query.clone(), Kind::Matches);
-    let place = FilePlace::find(typed.text()).filter(|_| corrected.is_some());
+    let place = if corrected.is_some() { FilePlace::find(typed.text()) } else { None };
     let listing = listing.at_line(place.map(|place| place.line));
     let versions = match cursor {
         None => versions::table(visitor, &query, &results, answer.next_cursor.is_some()).await?,

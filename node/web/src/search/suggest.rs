@@ -170,7 +170,7 @@ pub(crate) async fn suggest(
     let revisions = query.conditions().into_iter().filter(|one| one.on == ConditionOn::Revision);
     let revisions = all_of(revisions.map(|one| query.only(&one).to_string()));
     let names = Names { visitor: &visitor, scope: all_of([query.repository_scope(), revisions]) };
-    let place = FilePlace::find(word).filter(|_| is_first);
+    let place = if is_first { FilePlace::find(word) } else { None };
     let mut found = match qualified(word).or_else(|| before_its_value(word)) {
         _ if let Some(place) = &place => names.of_place(word, place).await?,
         Some((qualifier, value)) => {

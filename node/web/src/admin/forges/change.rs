@@ -46,7 +46,9 @@ async fn shown(
     let lacks = visitor.lacks(Action::ManageCredentials);
     let stored =
         if lacks.is_none() { token::stored_for(visitor, &connected.url).await? } else { None };
-    if let Some(stored) = stored.as_ref().filter(|_| form.user.is_empty()) {
+    if form.user.is_empty()
+        && let Some(stored) = &stored
+    {
         form.user = stored.user.clone().unwrap_or_default();
         form.allow_http |= stored.allow_http;
     }

@@ -280,8 +280,10 @@ impl Resources<'_> {
         // The differences of the role `developer`, and of the last subject that was compared alone.
         let mut implied: [Vec<Difference>; 2] = [Vec::new(), Vec::new()];
         for (done, Subject { label, caller, kind }) in subjects.iter().enumerate() {
-            let comparison =
-                of_visitors.as_ref().filter(|_| caller.is_visitor()).unwrap_or(&comparison);
+            let comparison = match &of_visitors {
+                Some(of_visitors) if caller.is_visitor() => of_visitors,
+                _ => &comparison,
+            };
             let others = self.others(&caller.principal);
             let Some(differences) = comparison.differences(caller, &others, Some(deadline))? else {
                 let seconds = TIME_LIMIT.as_secs();

@@ -211,7 +211,8 @@ impl<'a> Writer<'a> {
 
     /// Opens an `a` element. If the destination is refused, the link's text is written without a tag.
     pub(crate) fn open_link(&mut self, link: &str) {
-        match self.location.resolve(link, "file").filter(|_| !self.is_in("a")) {
+        let destination = if self.is_in("a") { None } else { self.location.resolve(link, "file") };
+        match destination {
             Some(Destination::Local(link)) => self.open("a", &[("href", &link)]),
             Some(Destination::Remote(url)) => {
                 self.open("a", &[("href", url.as_str()), ("rel", "nofollow noreferrer")]);
