@@ -94,7 +94,7 @@ pub(crate) async fn commit(
         (None, revision) => of_commit(api, &repository, revision).await?,
         (Some(base), revision) => {
             let commits = arguments.tokens() / TOKENS_PER_COMMIT;
-            of_comparison(api, &repository, (base, revision), &path, commits).await?
+            of_comparison(api, &repository, base, revision, &path, commits).await?
         }
     };
     let base = sides.base.as_deref().unwrap_or_default();
@@ -160,7 +160,8 @@ pub(crate) fn message(text: &str) -> impl Iterator<Item = Row> {
 async fn of_comparison<'a>(
     api: &impl Api,
     repository: &'a str,
-    (base, revision): (&str, Option<&str>),
+    base: &str,
+    revision: Option<&str>,
     path: &str,
     listed: u64,
 ) -> Result<(Sides<'a>, Group<Vec<Row>>), Failure> {

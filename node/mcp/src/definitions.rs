@@ -27,6 +27,15 @@ const MAX_TYPE_LINES: u32 = 60;
 const MAX_DOCSTRING_REST: u32 = 3;
 const DOCSTRING_QUOTES: &str = "\"\"\"";
 
+/// The arguments that the tools `definitions` and `references` share.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NameLookup<'a> {
+    /// For `definitions`, this may be several names separated by commas.
+    pub name: &'a str,
+    pub filter: Option<&'a str>,
+    pub context: u64,
+}
+
 /// The definitions of several names. Without names, all definitions are selected.
 #[derive(Debug, Default)]
 pub(crate) struct Names(Vec<Definitions>);
@@ -96,10 +105,11 @@ pub(crate) fn container_heading(container: Option<&str>, path: &str, line: &str)
 /// then similar names.
 pub(crate) async fn definitions(
     api: &impl Api,
-    (text, filter, context): (&str, Option<&str>, u64),
+    lookup: NameLookup<'_>,
     mut answer: Answer,
 ) -> Result<Listing, Failure> {
-    let typed = split_list(text)?;
+    let NameLookup { name, filter, context } = lookup;
+    let typed = split_list(name)?;
     let content = Content::Lines(context);
     let read = Vec::from_iter(typed.iter().map(|name| Name::read(name)));
     let bare = Vec::from_iter(read.iter().map(|one| Name::bare(&one.name)));

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use super::api::{Api, Failure};
+use super::definitions::NameLookup;
 use super::listing::{Listing, View, write};
 use super::references::find;
 
@@ -40,7 +41,8 @@ pub(crate) async fn with_uses(
             break;
         }
         let before = answer.size();
-        let (results, uses) = find(api, (name, filter, 0), &mut answer).await?;
+        let lookup = NameLookup { name, filter, context: 0 };
+        let (results, uses) = find(api, lookup, &mut answer).await?;
         let view = View::Uses { uses, is_appended: true };
         let added = write(api, results, &view, answer).await?;
         answer = added.answer;

@@ -64,16 +64,25 @@ pub(crate) enum View {
     Paths,
 }
 
+/// The settings for the rows of one result.
+#[derive(Clone, Copy)]
+struct RowOptions {
+    section: Section,
+    context: u64,
+    has_words: bool,
+}
+
 impl View {
     /// Returns the rows of a result; `None` if it has no rows to show.
     async fn group(
         &self,
         api: &impl Api,
-        (result, section, context): (&SearchResult, Section, u64),
-        has_words: bool,
+        result: &SearchResult,
+        options: RowOptions,
         sources: &mut Sources,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
+        let RowOptions { section, context, has_words } = options;
         if let (Some(change), Some(_)) = (&result.change, &result.pull_request) {
             return Some(rows::changed_file(result, change, context.into()));
         }
@@ -316,15 +325,16 @@ impl<'a> Layout<'a> {
         if kept.as_ref().is_some_and(|kept| kept.chunks.is_empty() && !kept.ranges_cut) {
             return None;
         }
-        let found = (kept.as_ref().unwrap_or(result), rank.section, self.context);
-        let mut group =
-            self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
+        let shown = kept.as_ref().unwrap_or(result);
+        let options =
+            RowOptions { section: rank.section, context: self.context, has_words: self.has_words };
+        let mut group = self.view.group(api, shown, options, &mut self.sources, answer).await?;
         let has_neighbours = (self.context, self.brevity) == (0, Brevity::Keywords)
             && self.shows_matches(rank)
             && rank.position < FILES_WITH_NEIGHBOURS
             && result.chunks.iter().any(|chunk| !chunk.cut);
         if has_neighbours && let Some(text) = text_of(api, result, answer).await {
-            add_neighbours(&self.worths(found.0), &mut group.rows, &text);
+            add_neighbours(&self.worths(shown), &mut group.rows, &text);
         }
         if rank.is_further_passage {
             let Group { title, rows } = best_line(result, group);

@@ -13,7 +13,7 @@ use aeterna_query::{Qualifier, Query, SymbolKind, any_of};
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
-use super::definitions::resolve;
+use super::definitions::{NameLookup, resolve};
 use super::listing::{View, write};
 use super::query::{filtered, is_word_character, tool_query, word};
 use super::results::{Content, Results, probe};
@@ -43,7 +43,7 @@ enum Owner {
 
 pub(crate) async fn references(
     api: &impl Api,
-    lookup: (&str, Option<&str>, u64),
+    lookup: NameLookup<'_>,
     mut answer: Answer,
 ) -> Result<String, Failure> {
     let (results, uses) = find(api, lookup, &mut answer).await?;
@@ -53,9 +53,10 @@ pub(crate) async fn references(
 /// Searches for a name, and returns the filter that selects its uses among the results.
 pub(crate) async fn find(
     api: &impl Api,
-    (typed, filter, context): (&str, Option<&str>, u64),
+    lookup: NameLookup<'_>,
     answer: &mut Answer,
 ) -> Result<(Results, Uses), Failure> {
+    let NameLookup { name: typed, filter, context } = lookup;
     let read = Name::read(typed);
     let qualifier = read.outer.last().cloned();
     let name = read.name.clone();
@@ -265,7 +266,8 @@ mod tests {
 
     #[tokio::test]
     async fn uses_are_incomplete_until_symbols_are_read() {
-        let answer = references(&Indexing, ("parse", None, 0), Answer::new(400)).await.unwrap();
+        let lookup = NameLookup { name: "parse", filter: None, context: 0 };
+        let answer = references(&Indexing, lookup, Answer::new(400)).await.unwrap();
         let note = "Note: incomplete: definitions may be listed as uses: symbols are being read";
         assert!(answer.ends_with(note), "{answer}");
     }

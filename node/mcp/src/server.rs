@@ -19,7 +19,7 @@ use super::answer::Answer;
 use super::api::{Api, Failure, Location};
 use super::blame::blame;
 use super::commit::{commit, revisions};
-use super::definitions::{definitions, split_list};
+use super::definitions::{NameLookup, definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::line_history::line_history;
@@ -96,7 +96,11 @@ impl<A: Api> Tools<A> {
         let api = &self.api;
         let answer = answer_for(arguments)?;
         let text = |name| arguments.text(name).unwrap_or_default();
-        let lookup = (text("name"), arguments.text("filter"), arguments.context());
+        let lookup = NameLookup {
+            name: text("name"),
+            filter: arguments.text("filter"),
+            context: arguments.context(),
+        };
         if !matches!(tool.task, Task::Read | Task::List) {
             refuse_pull_request(arguments.text("revision"))?;
         }
@@ -160,7 +164,9 @@ impl<A: Api> Tools<A> {
             Task::Definitions => {
                 let listing = definitions(api, lookup, answer).await?;
                 match arguments.then() {
-                    Some(_) => with_uses(api, listing, split_list(lookup.0)?, lookup.1).await,
+                    Some(_) => {
+                        with_uses(api, listing, split_list(lookup.name)?, lookup.filter).await
+                    }
                     None => Ok(listing.text()),
                 }
             }

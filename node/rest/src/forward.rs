@@ -184,7 +184,7 @@ pub(crate) async fn forward(
     let mut tries = 0;
     while let Location::There { node, address, shard } = place {
         let message = proto::ForwardRequest { shard: Some(shard), ..message.clone() };
-        let called = send(state, cluster, (&node, &address), message, started);
+        let called = send(state, cluster, &node, &address, message, started);
         match unless_lost(called, MIN_PATIENCE, || cluster.cannot_call(&node)).await {
             Ok(answer) => return Ok(Forwarding::Answered(answer)),
             // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
@@ -266,7 +266,8 @@ pub(crate) fn message_of(caller: &Actor, parts: &request::Parts) -> proto::Forwa
 pub(crate) async fn send(
     state: &ServerState,
     cluster: &Arc<Cluster>,
-    (node, address): (&NodeName, &str),
+    node: &NodeName,
+    address: &str,
     message: proto::ForwardRequest,
     started: Instant,
 ) -> Result<Response, Status> {

@@ -148,7 +148,7 @@ pub(crate) async fn take(
     let read = received.parse(move |body| {
         let request =
             webhook::Request { event: &event, proof: &proof, content_type: &content_type, body };
-        read(request, (kind, id), &secrets, &delivery)
+        read(request, kind, id, &secrets, &delivery)
     });
     let (message, change, delivery) = read.await?.map_err(problem_of)?;
     let since = Instant::now();
@@ -173,7 +173,8 @@ pub(crate) async fn take(
 /// Parses a message, and returns the key that identifies its redeliveries.
 fn read(
     request: webhook::Request<'_>,
-    (kind, connection): (Kind, Uuid),
+    kind: Kind,
+    connection: Uuid,
     secrets: &[Secret],
     delivery: &str,
 ) -> Result<(Message, Option<AccessChange>, Option<String>), RequestError> {

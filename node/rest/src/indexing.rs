@@ -172,6 +172,6 @@ async fn ask<T: Figures>(
     message: proto::ForwardRequest,
 ) -> Option<OfNode<T>> {
     let cluster = state.cluster.as_ref()?;
-    let response = send(state, cluster, (&node, &address), message, Instant::now()).await.ok()?;
+    let response = send(state, cluster, &node, &address, message, Instant::now()).await.ok()?;
     serde_json::from_slice(&to_bytes(response.into_body(), MAX_FORWARDED).await.ok()?).ok()
 }

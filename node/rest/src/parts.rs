@@ -21,7 +21,9 @@ use super::reads::read;
 pub(crate) async fn not_indexed_further(
     call: &Call,
     repository: &CheckedRepository,
-    (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),
+    after: Option<&[u8]>,
+    cursor: Option<&str>,
+    limit: usize,
 ) -> Result<Vec<NotIndexedList>, Problem> {
     let mut lists = Vec::new();
     for part in repository.parts.iter().filter(|part| part.id != repository.id) {
@@ -40,7 +42,7 @@ pub(crate) async fn not_indexed_further(
             };
             listed.boxed()
         };
-        let answer = read(call, (id, &request), &here).await?;
+        let answer = read(call, id, &request, &here).await?;
         if answer.status() != StatusCode::OK {
             return Err(refused(part.shard, answer.status()));
         }

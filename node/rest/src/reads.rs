@@ -59,7 +59,7 @@ pub(crate) async fn to_holder(
     let id = named_repository(&call).await?;
     let (request, _) = request.into_parts();
     let here = || next.clone().run(Request::from_parts(request.clone(), Body::empty())).boxed();
-    match read(&call, (id, &request), &here).await {
+    match read(&call, id, &request, &here).await {
         Err(problem) if is_status(&request) => {
             tracing::debug!(detail = problem.detail(), "answered from the catalog");
             Ok(here().await)
@@ -80,7 +80,8 @@ fn is_status(request: &Parts) -> bool {
 /// When no holder has responded.
 pub(crate) async fn read<'a>(
     Call { state, caller, .. }: &'a Call,
-    (id, request): (RepositoryId, &'a Parts),
+    id: RepositoryId,
+    request: &'a Parts,
     here: &'a Here<'a>,
 ) -> Result<Response, Problem> {
     let Some(cluster) = &state.cluster else { return Ok(here().await) };
@@ -278,7 +279,7 @@ impl Holders<'_> {
         };
         cluster.hedging().record_call();
         let message = proto::ForwardRequest { shard: Some(shard), ..message_of(caller, request) };
-        let called = send(state, cluster, (node, address), message, started);
+        let called = send(state, cluster, node, address, message, started);
         let status = match timeout(FORWARD_TIMEOUT.saturating_sub(started.elapsed()), called).await
         {
             Ok(Ok(response)) => return Outcome::Response(response),

@@ -395,8 +395,9 @@ pub(crate) async fn not_indexed(
         let changes = repository.changes_not_indexed(after, limit + 1).await?;
         return Ok(Json(convert::not_indexed::changes(changes, limit)));
     }
-    let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
-    let mut further = not_indexed_further(&call, &repository, page).await?;
+    let cursor = parameters.cursor.as_deref();
+    let mut further =
+        not_indexed_further(&call, &repository, after.as_deref(), cursor, limit).await?;
     let excluded = repository.excluded_files(after.clone(), limit + 1).await?;
     further.push(convert::not_indexed::excluded_files(excluded, limit));
     let files = repository.not_indexed(after, limit + 1).await?;

@@ -77,7 +77,7 @@ pub(crate) async fn upload(
     let repository = find(&call, &parameters.repository).await?;
     match forward(&call, repository.id, request).await? {
         Forwarding::Here(request) => {
-            Ok(Json(receive(&repository, (slots, partial), parameters, request).await?)
+            Ok(Json(receive(&repository, slots, partial, parameters, request).await?)
                 .into_response())
         }
         Forwarding::Answered(response) => Ok(response),
@@ -117,7 +117,8 @@ async fn find(call: &Call, name: &str) -> Result<CheckedRepository, Problem> {
 
 async fn receive(
     repository: &CheckedRepository,
-    (slots, partial): (UploadSlots, PartialUploads),
+    slots: UploadSlots,
+    partial: PartialUploads,
     parameters: SrcParameters,
     request: Request,
 ) -> Result<SrcUploaded, Problem> {

@@ -124,7 +124,8 @@ pub(crate) async fn create(
     check_access_control(&call.state)?;
     let caller = &call.caller;
     let now = OffsetDateTime::now_utc();
-    let named = (request.roles.is_some(), request.groups.is_some());
+    let narrows_roles = request.roles.is_some();
+    let narrows_groups = request.groups.is_some();
     let repositories = request.repositories.take();
     let mut new = new_token(caller, request, now)?;
     if new.principal == VISITOR {
@@ -150,7 +151,7 @@ pub(crate) async fn create(
             .check_group(group)
             .map_err(|detail| Problem::parameter("groups", detail))?;
     }
-    let origin = origin_of(caller, &new, named);
+    let origin = origin_of(caller, &new, narrows_roles, narrows_groups);
     let requested_end = new.expires_at;
     if let Some(parent) = origin.made_with {
         let latest = expiry_of_parent(&call, parent).await?;
@@ -234,11 +235,7 @@ pub(super) fn check_access_control(state: &ServerState) -> Result<(), Problem> {
 }
 
 /// The flags say whether the request named the token's roles and its groups.
-fn origin_of(
-    caller: &Actor,
-    new: &NewToken,
-    (narrows_roles, narrows_groups): (bool, bool),
-) -> Origin {
+fn origin_of(caller: &Actor, new: &NewToken, narrows_roles: bool, narrows_groups: bool) -> Origin {
     let made_with = match caller.sign_in {
         SignInMethod::Token(id) => Some(id),
         _ => None,

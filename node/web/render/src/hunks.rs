@@ -165,7 +165,8 @@ fn rows_of(hunk: &Hunk) -> Vec<Row> {
 pub fn rows(
     file: &ChangedFile,
     link: Option<&str>,
-    (first, room): (usize, usize),
+    first: usize,
+    room: usize,
     stop: &AtomicUsize,
 ) -> Rows {
     let hunks = file.hunks.as_deref().unwrap_or_default();
@@ -186,7 +187,7 @@ pub fn rows(
                     write_fold(after, hunk.new_start.saturating_sub(after.1), &mut html);
                     write_header(hunk, link, &mut html);
                 }
-                write_row(row, (&old, &new), &mut html);
+                write_row(row, &old, &new, &mut html);
             }
             if html.0.len() > room {
                 html.0.truncate(length);
@@ -226,7 +227,7 @@ fn write_header(hunk: &Hunk, link: Option<&str>, into: &mut Html) {
     escape(&heading[..heading.floor_char_boundary(MAX_HEADING_BYTES)], into);
 }
 
-fn write_row(row: Row, (old, new): (&Version<'_>, &Version<'_>), into: &mut Html) {
+fn write_row(row: Row, old: &Version<'_>, new: &Version<'_>, into: &mut Html) {
     match row {
         Row::Same(before, after) => {
             let _ = write!(into.0, "<tr><td>{before}<td>{after}<td>");

@@ -66,7 +66,8 @@ impl Wanted {
 pub(super) async fn get(
     visitor: &Visitor,
     name: &str,
-    (part, path): (&str, &[u8]),
+    part: &str,
+    path: &[u8],
     uri: &Uri,
 ) -> Result<Response, Problem> {
     let wanted: Wanted = serde_urlencoded::from_str(uri.query().unwrap_or_default())
@@ -166,9 +167,11 @@ async fn commit(
 async fn commit_list(
     visitor: &Visitor,
     name: &str,
-    (base, revision): (&str, &str),
+    base: &str,
+    revision: &str,
     wanted: &Wanted,
-    (offset, limit): (u32, usize),
+    offset: u32,
+    limit: usize,
 ) -> Result<CommitList, Problem> {
     let asked =
         format!("/commits{}&offset={offset}&limit={limit}", revision_parameters(base, revision));
@@ -206,8 +209,7 @@ async fn commits(
     }
     let offset =
         wanted.cursor.as_deref().map_or(Ok(0), str::parse).map_err(diff::invalid_cursor)?;
-    let found =
-        commit_list(visitor, name, (base, revision), &wanted, (offset, LISTED_COMMITS)).await?;
+    let found = commit_list(visitor, name, base, revision, &wanted, offset, LISTED_COMMITS).await?;
     // Links to later pages use commit ids, since branches move.
     let fixed_base = found.divergence.as_ref().map_or("", |divergence| &divergence.base);
     let fixed = wanted.narrowed(link(name, "commits", fixed_base, &found.commit));
@@ -297,7 +299,7 @@ async fn compare(
     let mut compared = None;
     let mut path_error = None;
     if let [base, revision] = commits.as_slice() {
-        match comparison(visitor, name, (base, revision), &wanted).await {
+        match comparison(visitor, name, base, revision, &wanted).await {
             Ok(found) => compared = Some(found),
             Err(problem) if is_about_path(&problem) => {
                 path_error = Some(message(problem.detail()));
@@ -337,10 +339,11 @@ fn is_about_path(problem: &Problem) -> bool {
 async fn comparison(
     visitor: &Visitor,
     name: &str,
-    (base, revision): (&str, &str),
+    base: &str,
+    revision: &str,
     wanted: &Wanted,
 ) -> Result<Comparison, Problem> {
-    let found = commit_list(visitor, name, (base, revision), wanted, (0, COMPARED_COMMITS)).await?;
+    let found = commit_list(visitor, name, base, revision, wanted, 0, COMPARED_COMMITS).await?;
     let Divergence { merge_base, ahead, behind, .. } =
         found.divergence.ok_or_else(Problem::internal)?;
     let ancestor = merge_base.filter(|ancestor| !wanted.direct && ancestor != base);

@@ -173,7 +173,7 @@ fn fitting(
             shown.notes.push("continued".to_owned());
         }
         let link = if file.new.is_some() { shown.link.as_deref() } else { None };
-        let Rows { html, next } = hunks::rows(file, link, (first_line, room), stop);
+        let Rows { html, next } = hunks::rows(file, link, first_line, room, stop);
         if html.0.is_empty() && next.is_some() && !files.is_empty() {
             return (files, Some((number, 0)));
         }

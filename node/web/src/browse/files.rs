@@ -89,7 +89,7 @@ pub(crate) async fn get(
         "image" => preview::image(&visitor, &at, &View::of(&uri)?).await,
         "raw" => raw(&visitor, &at).await,
         "commit" | "commits" | "compare" => {
-            super::commits::get(&visitor, &name, (&part, &path), &uri).await
+            super::commits::get(&visitor, &name, &part, &path, &uri).await
         }
         _ => Err(nothing()),
     };
@@ -375,7 +375,7 @@ async fn file(
     };
     let (tree, matches, site) = tokio::join!(
         beside,
-        matches::find(visitor, (searched.text(), scope.is_substitute), path, &file, query),
+        matches::find(visitor, searched.text(), scope.is_substitute, path, &file, query),
         Site::of(visitor, &repository),
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();

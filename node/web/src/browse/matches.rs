@@ -28,7 +28,8 @@ pub(super) struct Matches {
 /// `None` for an empty query.
 pub(super) async fn find(
     visitor: &Visitor,
-    (filters, is_substitute): (&str, bool),
+    filters: &str,
+    is_substitute: bool,
     path: &[u8],
     file: &File,
     query: &str,

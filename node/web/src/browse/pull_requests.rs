@@ -81,7 +81,7 @@ pub(crate) async fn get(
     let mut matches = None;
     let mut code = None;
     if let Some(file) = file.filter(|file| file.content.len() <= MAX_SHOWN) {
-        matches = matches::find(visitor, (&selected, false), path, &file, query).await;
+        matches = matches::find(visitor, &selected, false, path, &file, query).await;
         let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
         let language = detect(path, file.content.as_bytes());
         code = Some(render_file(language, file.content.into_bytes(), marks, Vec::new()).await?);

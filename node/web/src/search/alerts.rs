@@ -87,7 +87,8 @@ impl NewPage {
 
 fn form(
     visitor: &Visitor,
-    (given, edited): (NewParameters, Option<SavedAlert>),
+    given: NewParameters,
+    edited: Option<SavedAlert>,
     draft: Draft,
 ) -> Result<Response, Problem> {
     let urls = [
@@ -103,7 +104,7 @@ fn form(
 async fn edit_form(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response, Problem> {
     let alert: SavedAlert = visitor.get(&format!("/api/v1/alerts/{}", links::value(id))).await?;
     let given = NewParameters { q: alert.query.clone(), name: alert.name.clone() };
-    form(visitor, (given, Some(alert)), draft)
+    form(visitor, given, Some(alert), draft)
 }
 
 pub(crate) async fn edit(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
@@ -114,7 +115,7 @@ pub(crate) async fn new(
     visitor: Visitor,
     Parameters(given): Parameters<NewParameters>,
 ) -> Result<Response, Problem> {
-    form(&visitor, (given, None), Draft::default())
+    form(&visitor, given, None, Draft::default())
 }
 
 #[derive(Deserialize)]
@@ -155,7 +156,7 @@ pub(crate) async fn create(
     let request = sent.request();
     match visitor.post("/api/v1/alerts", &request).await {
         Ok(created) => Ok(saved(created)),
-        Err(problem) => form(&visitor, Default::default(), refused(problem, &request)?),
+        Err(problem) => form(&visitor, NewParameters::default(), None, refused(problem, &request)?),
     }
 }
 

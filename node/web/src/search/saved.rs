@@ -102,18 +102,20 @@ struct ListPage {
 fn list(
     visitor: &Visitor,
     kind: Kind,
-    (entries, default_set): (Vec<Entry>, Option<String>),
+    entries: Vec<Entry>,
+    default_set: Option<String>,
 ) -> Result<Response, Problem> {
     let shown = ListPage { kind, entries, default_set, has_sign_in: visitor.has_sign_in() };
     visitor.frame(kind.title).at(SEARCHES.page).send(&shown)
 }
 
 pub(crate) async fn list_searches(visitor: Visitor) -> Result<Response, Problem> {
-    list(&visitor, SEARCHES, (saved_searches(&visitor).await?, None))
+    list(&visitor, SEARCHES, saved_searches(&visitor).await?, None)
 }
 
 pub(crate) async fn list_sets(visitor: Visitor) -> Result<Response, Problem> {
-    list(&visitor, SETS, repository_sets(&visitor).await?)
+    let (entries, default_set) = repository_sets(&visitor).await?;
+    list(&visitor, SETS, entries, default_set)
 }
 
 #[derive(Default, Deserialize)]
