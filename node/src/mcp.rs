@@ -47,7 +47,7 @@ pub(crate) fn routes(api: Router, state: &Arc<ServerState>) -> Router {
 
 /// Returns the identity provider, if its access tokens are accepted.
 fn issuer(config: &Config) -> Option<&str> {
-    config.openid_issuer.0.as_deref().filter(|_| config.openid_audience.0.is_some())
+    if config.openid_audience.0.is_some() { config.openid_issuer.0.as_deref() } else { None }
 }
 
 /// Returns the server's URL as the client knows it.

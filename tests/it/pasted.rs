@@ -47,7 +47,10 @@ fn repository() -> Git {
 fn lines(answer: &Value) -> Vec<String> {
     let alerts = answer["alerts"].as_array().unwrap_or_else(|| panic!("{answer}"));
     let is_message = alerts.iter().any(|alert| alert["code"] == "related-message");
-    let related = answer["related"].as_array().filter(|_| is_message).into_iter().flatten();
+    if !is_message {
+        return Vec::new();
+    }
+    let related = answer["related"].as_array().into_iter().flatten();
     let place = |one: &Value| {
         let line = &one["chunks"][0]["ranges"][0]["start"]["line"];
         format!("{}:{line}", one["path"].as_str().unwrap())

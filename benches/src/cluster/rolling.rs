@@ -133,7 +133,10 @@ fn rest(world: &World) -> Result<Placement> {
         if state != last {
             (last, since) = (state.clone(), Instant::now());
         }
-        Ok(state.filter(|_| since.elapsed() >= REST).map(|(placement, _)| placement))
+        match state {
+            Some((placement, _)) if since.elapsed() >= REST => Ok(Some(placement)),
+            _ => Ok(None),
+        }
     })
 }
 

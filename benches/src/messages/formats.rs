@@ -59,7 +59,8 @@ pub(super) fn formats(source: &str) -> Vec<Format> {
     let mut done = 0;
     let mut previous = "";
     for (index, line) in source.split_inclusive('\n').enumerate() {
-        if let Some(quote) = line.find(['"', '\'', '`']).filter(|_| start >= done)
+        if let Some(quote) = line.find(['"', '\'', '`'])
+            && start >= done
             && is_in_call(previous, &line[..quote])
             && let Some((parts, rest)) = expression(&source[start + quote..])
         {

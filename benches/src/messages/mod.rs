@@ -202,7 +202,10 @@ fn first_line(answer: &Value) -> Option<(String, String, usize)> {
     let leads =
         |alert: &Value| alert["code"] == "related-message" || alert["code"] == "related-frames";
     let is_pasted = answer["alerts"].as_array()?.iter().any(leads);
-    let first = answer["results"].get(0).filter(|_| !is_pasted).or(answer["related"].get(0))?;
+    let first = match answer["results"].get(0) {
+        Some(result) if !is_pasted => result,
+        _ => answer["related"].get(0)?,
+    };
     let line = first["chunks"][0]["ranges"][0]["start"]["line"].as_u64()?;
     let text = |name: &str| first[name].as_str().map(str::to_owned);
     Some((text("repository")?, text("path")?, usize::try_from(line).ok()?))

@@ -16,7 +16,10 @@ pub(crate) fn watched_since(entries: &[Entry]) -> BTreeMap<String, u32> {
 
 /// The first indexing causes no event, and a removal cancels the pending ones.
 fn first_watched(repository: &Repository) -> Option<u32> {
-    repository.shown.first().filter(|_| repository.remove_begun.is_none())
+    if repository.remove_begun.is_some() {
+        return None;
+    }
+    repository.shown.first()
 }
 
 pub(super) fn check(entries: &[Entry], facts: &Model, verdict: &mut Verdict) {

@@ -86,7 +86,11 @@ pub(super) fn outlast(
             |probe: &Remote| subject::placement(testbed, &probe.name()).map(|held| held.owner);
         let of_leader = probes.iter().position(|probe| owner(probe).ok() == leader);
         let hits_leader = loss == Loss::Disk { of_leader: true };
-        probes.swap(0, of_leader.filter(|_| hits_leader || random.percent(50)).unwrap_or(0));
+        if let Some(of_leader) = of_leader
+            && (hits_leader || random.percent(50))
+        {
+            probes.swap(0, of_leader);
+        }
         let place = if hits_leader { leader.context("nobody leads")? } else { owner(&probes[0])? };
         let victim = &testbed.nodes[place];
         let who =

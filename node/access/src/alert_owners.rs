@@ -86,11 +86,14 @@ impl Access {
     }
 
     pub(super) fn stored_sign_in(&self, caller: &Actor) -> StoredSignIn {
-        let control =
-            self.control.as_ref().filter(|_| caller.sign_in == SignInMethod::AdministratorToken);
+        let administrator = if caller.sign_in == SignInMethod::AdministratorToken {
+            self.control.as_ref().and_then(Control::administrator)
+        } else {
+            None
+        };
         StoredSignIn {
             caller: caller.with_memberships(caller.memberships()).in_request(""),
-            administrator: control.and_then(Control::administrator),
+            administrator,
             created_at: OffsetDateTime::now_utc(),
         }
     }

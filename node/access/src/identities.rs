@@ -62,9 +62,11 @@ pub fn remotes(
 
 /// Returns the file with the keys that encrypt credentials.
 pub fn key_path(config: &Config, is_in_cluster: bool) -> PathBuf {
-    let named = config.credentials_key_file.0.as_ref();
-    let named = named.or(config.cluster_key_file.0.as_ref().filter(|_| is_in_cluster));
-    named.map_or_else(|| config.data.join("credentials.key"), PathBuf::from)
+    match (&config.credentials_key_file.0, &config.cluster_key_file.0) {
+        (Some(credentials_key), _) => PathBuf::from(credentials_key),
+        (None, Some(cluster_key)) if is_in_cluster => PathBuf::from(cluster_key),
+        (None, _) => config.data.join("credentials.key"),
+    }
 }
 
 fn vault(config: &Config) -> Result<Option<VaultSettings>, AccessError> {

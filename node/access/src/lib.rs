@@ -243,10 +243,10 @@ impl Access {
     /// Returns the repositories on this node that a query would search for the caller, if the permissions from their forge
     /// had not expired or changed. Polls then read this caller's lists first.
     pub fn withheld_for(&self, caller: &Actor, query: &Query) -> Arc<HashSet<RepositoryId>> {
-        let control = self.control_of(caller).filter(|control| control.readers.now().is_some());
-        let Some(control) = control.filter(|_| !query.about().is_of_accounts()) else {
+        let Some(control) = self.control_of(caller) else { return Arc::default() };
+        if control.readers.now().is_none() || query.about().is_of_accounts() {
             return Arc::default();
-        };
+        }
         let known_as = caller.clone().with_tenant(if query.searches_pull_requests() {
             collection(&caller.tenant, PULL_REQUESTS)
         } else {
@@ -303,7 +303,10 @@ impl Access {
     /// Returns the access control that applies to a caller. The administrator token is exempt
     /// (`None`), so that it can replace policies that lock everybody out.
     fn control_of(&self, caller: &Actor) -> Option<&Control> {
-        self.control.as_ref().filter(|_| caller.sign_in != SignInMethod::AdministratorToken)
+        if caller.sign_in == SignInMethod::AdministratorToken {
+            return None;
+        }
+        self.control.as_ref()
     }
 
     /// Returns whether decisions about a caller go into the audit log. Only callers who have signed

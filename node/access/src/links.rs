@@ -199,9 +199,10 @@ impl Access {
     /// Returns a sentence for each forge whose private repositories the caller may miss for lack of a link. A caller
     /// whose access waits for a forge's confirmation gets none.
     pub fn unlinked_notices(&self, caller: &Actor, is_empty: bool) -> Vec<String> {
-        let Some(control) = self.control.as_ref().filter(|_| has_account(caller)) else {
+        let Some(control) = &self.control else { return Vec::new() };
+        if !has_account(caller) {
             return Vec::new();
-        };
+        }
         let links = control.readers.links();
         let unlinked = links.unlinked(&caller.tenant, &caller.principal).into_iter();
         let notice = |(forge, kind)| control.links.notice(caller, forge, kind, is_empty);

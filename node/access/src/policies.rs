@@ -93,7 +93,7 @@ impl Policies {
         log_missing_sets(&policies);
         let now = RwLock::new(Arc::new(policies));
         let unsettled = Mutex::new((version, Instant::now()));
-        let files = Mutex::new(documents.filter(|_| path.is_some()));
+        let files = Mutex::new(if path.is_some() { documents } else { None });
         Ok(Self {
             path,
             files,
@@ -180,7 +180,7 @@ impl Policies {
             log_missing_sets(&policies);
         }
         self.set(Version { rewinds, number: version }, Arc::new(policies));
-        *self.files.lock() = documents.filter(|_| self.path.is_some());
+        *self.files.lock() = if self.path.is_some() { documents } else { None };
         Ok(())
     }
 

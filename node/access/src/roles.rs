@@ -11,7 +11,10 @@ impl Access {
     /// Returns a clause that names the missing role or scope, if the caller may perform an action on no resource.
     /// It names only built-in roles, because the others are known only to those who may read the policies.
     pub fn missing_role(&self, caller: &Actor, action: Action) -> Option<String> {
-        let policies = self.control_of(caller).filter(|_| !caller.is_visitor())?.policies.now();
+        if caller.is_visitor() {
+            return None;
+        }
+        let policies = self.control_of(caller)?.policies.now();
         if caller.scopes.as_ref().is_some_and(|scopes| !scopes.contains(&action.scope())) {
             return Some(format!("it needs a token with the scope `{}`", action.scope().as_str()));
         }

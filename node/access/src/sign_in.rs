@@ -220,7 +220,7 @@ impl Access {
 
     /// Returns how a program signs in at this server. The text completes "sign in first: …".
     pub fn sign_in_advice(&self) -> String {
-        let Some(proxy) = self.proxy().filter(|_| self.provider().is_none()) else {
+        let (Some(proxy), None) = (self.proxy(), self.provider()) else {
             return "`aeterna login`, or set AETERNA_TOKEN to an API token".to_owned();
         };
         let base = proxy.public_url.as_ref().map(|url| url.as_str().trim_end_matches('/'));

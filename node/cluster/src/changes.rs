@@ -52,7 +52,9 @@ fn count(before: &ShardMap, now: &ShardMap, metrics: &ClusterMetrics) {
             u64::from(shard.epoch != was.epoch)
         };
         metrics.owners_changed(changes);
-        if let Some(to) = was.moving_to.as_ref().filter(|_| shard.moving_to != was.moving_to) {
+        if let Some(to) = &was.moving_to
+            && shard.moving_to != was.moving_to
+        {
             let is_owner = shard.owner.as_ref() == Some(to);
             metrics.move_ended(if is_owner { "done" } else { "given-up" });
         }

@@ -51,7 +51,8 @@ impl Cluster {
 
     /// Like [`Self::other_keys`], if that may be why this node hears no leader.
     pub(super) fn key_mismatch(&self) -> Option<String> {
-        self.other_keys().filter(|_| !self.hears_leader())
+        let mismatch = self.other_keys()?;
+        if self.hears_leader() { None } else { Some(mismatch) }
     }
 
     fn lacks_contact(&self) -> bool {

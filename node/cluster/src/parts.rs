@@ -17,7 +17,9 @@ pub(crate) fn place_by(router: Arc<Router>) -> Arc<PartPlacer> {
 fn spread_shards(map: &ShardMap, own: u32, count: usize) -> Vec<u32> {
     let mut by_owner: BTreeMap<&NodeName, Vec<u32>> = BTreeMap::new();
     for (number, shard) in (0u32..).zip(map.shards()) {
-        if let Some(owner) = shard.owner.as_ref().filter(|_| number != own) {
+        if let Some(owner) = &shard.owner
+            && number != own
+        {
             by_owner.entry(owner).or_default().push(number);
         }
     }

@@ -48,7 +48,9 @@ impl Cluster {
     /// Returns why this node cannot answer yet. Once it could, it stays ready. The wait for shards is limited, so that a
     /// damaged one cannot keep all nodes from serving the others.
     pub fn starting_reason(&self) -> Option<String> {
-        if let Some(why) = self.missing_map_reason().filter(|_| !self.reads_without_map()) {
+        if let Some(why) = self.missing_map_reason()
+            && !self.reads_without_map()
+        {
             return Some(why);
         }
         if !self.has_complete_routing() {

@@ -238,7 +238,10 @@ async fn last_recovery(
     let newest = cold.newest_recovery().await?;
     let number = newest.as_ref().map_or(0, |newest| newest.number);
     let incarnation = remains.map_or(0, |remains| remains.incarnation);
-    match newest.filter(|_| number > incarnation) {
+    if number <= incarnation {
+        return Ok((number, None));
+    }
+    match newest {
         Some(other) if other.founder != token && remains.is_some() => {
             Err(RecoverError::Done { by: other.founder_name, number })
         }
@@ -310,7 +313,7 @@ impl RunningNodes {
         };
         let peers = Peers::new(&own).map_err(|error| StartError::Calls(error.to_string()))?;
         let listen = config.cluster_gossip.0.ip();
-        let ip = config.pod_ip.0.filter(|_| !listen.is_loopback()).unwrap_or(listen);
+        let ip = if listen.is_loopback() { listen } else { config.pod_ip.0.unwrap_or(listen) };
         let generation = start::generation(&config.data.join(FOLDER), None)?;
         let gossip = start::gossip(config, &own, generation, ip);
         // The gossiped state is "not ready", so that this node gets no shards and no searches.

@@ -73,7 +73,11 @@ impl Cluster {
         status.impaired = self.impaired();
         status.notes = reasons::notes(&status.nodes);
         status.notes.extend(votes::note(&status));
-        status.notes.extend(self.other_keys().filter(|_| self.hears_leader()));
+        if let Some(mismatch) = self.other_keys()
+            && self.hears_leader()
+        {
+            status.notes.push(mismatch);
+        }
         status
     }
 

@@ -303,11 +303,13 @@ impl Loaded {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =
             &mut self.config;
-        let all = [Some(listen), operations_listen.as_mut()];
-        let all = all.into_iter().flatten().chain([&mut *cluster_listen, &mut *cluster_gossip]);
-        for ListenAddress(listen) in all.filter(|_| address.is_ipv6()) {
-            if listen.ip() == Ipv4Addr::UNSPECIFIED {
-                listen.set_ip(Ipv6Addr::UNSPECIFIED.into());
+        if address.is_ipv6() {
+            let all = [Some(listen), operations_listen.as_mut()];
+            let all = all.into_iter().flatten().chain([&mut *cluster_listen, &mut *cluster_gossip]);
+            for ListenAddress(listen) in all {
+                if listen.ip() == Ipv4Addr::UNSPECIFIED {
+                    listen.set_ip(Ipv6Addr::UNSPECIFIED.into());
+                }
             }
         }
         for (key, listen) in

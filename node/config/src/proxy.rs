@@ -86,7 +86,8 @@ fn check_combination(config: &Config) -> Result<(), Fault> {
             return Err((key, format!("it cannot be combined with `{other}`: {reason}")));
         }
     }
-    for &(key, others) in NEEDS.iter().chain(PLAIN_NEEDS.iter().filter(|_| is_set(USER))) {
+    let plain_needs = if is_set(USER) { PLAIN_NEEDS } else { &[] };
+    for &(key, others) in NEEDS.iter().chain(plain_needs) {
         if is_set(key) && !others.iter().copied().any(is_set) {
             let others = others.join("` or `");
             return Err((key, format!("it also needs `{others}` (`aeterna docs sign-in`)")));

@@ -105,12 +105,14 @@ impl Home {
     /// Under `sudo -E`, root has the home folder of a user, who could neither use nor delete what root creates there.
     fn check_not_borrowed(&self) -> io::Result<()> {
         let existing = self.0.ancestors().find_map(|path| Some((path, path.metadata().ok()?)));
-        match existing.filter(|_| rustix::process::geteuid().is_root()) {
-            Some((path, folder)) if folder.uid() != 0 && folder.mode() & STICKY == 0 => {
-                Err(io::Error::other(format!("{} belongs to another user", path.display())))
-            }
-            _ => Ok(()),
+        if let Some((path, folder)) = existing
+            && rustix::process::geteuid().is_root()
+            && folder.uid() != 0
+            && folder.mode() & STICKY == 0
+        {
+            return Err(io::Error::other(format!("{} belongs to another user", path.display())));
         }
+        Ok(())
     }
 
     /// Anyone who can enter the folder could read the files through the server, or answer in its place.

@@ -59,7 +59,10 @@ fn delay(spent: &Spending, resource: &str, priority: Priority, now: i64) -> Opti
             return time_until(quota.resets_at, now);
         }
         let is_burst = spent.sent.values().sum::<u64>() >= Share::of(priority).max_sent;
-        time_until((spent.sent.keys().next()? + SLOTS) * SLOT, now).filter(|_| is_burst)
+        if !is_burst {
+            return None;
+        }
+        time_until((spent.sent.keys().next()? + SLOTS) * SLOT, now)
     })
 }
 
@@ -138,7 +141,7 @@ impl SharedBudget {
 
     fn account(&self, meter: Meter) -> String {
         let Accounts { signed, anonymous } = self.accounts.lock().clone();
-        signed.filter(|_| !meter.is_anonymous).unwrap_or(anonymous)
+        if meter.is_anonymous { anonymous } else { signed.unwrap_or(anonymous) }
     }
 }
 

@@ -67,9 +67,11 @@ impl Forges {
     ) -> Result<Accounts, ManagerError> {
         let path = address.decoded_path();
         let (remote, layout) = remote(address, &path);
-        let signed = match self.manager.identities().filter(|_| may_sign_in) {
-            Some(identities) => identities.account(tenant, remote, layout.as_slice()).await?,
-            None => None,
+        let signed = match self.manager.identities() {
+            Some(identities) if may_sign_in => {
+                identities.account(tenant, remote, layout.as_slice()).await?
+            }
+            _ => None,
         };
         let origin = address.server.origin().ascii_serialization();
         Ok(Accounts { signed, anonymous: format!("api {tenant} {origin}") })
@@ -83,9 +85,11 @@ impl Forges {
     ) -> Result<ForgeAccess, ScanError> {
         let path = address.decoded_path();
         let (remote, layout) = remote(address, &path);
-        let found = match self.manager.identities().filter(|_| may_sign_in) {
-            Some(identities) => identities.login(tenant, remote, layout.as_slice()).await,
-            None => Ok(None),
+        let found = match self.manager.identities() {
+            Some(identities) if may_sign_in => {
+                identities.login(tenant, remote, layout.as_slice()).await
+            }
+            _ => Ok(None),
         };
         let login = match found.map_err(ManagerError::from)?.map(|login| login.secret) {
             Some(LoginSecret::Basic { user, password }) => Some(Login { user, password }),
@@ -117,10 +121,13 @@ impl Forges {
     ) -> Result<(Box<dyn Forge>, Arc<SharedBudget>), ForgeError> {
         let budget =
             Arc::new(SharedBudget::new(Arc::clone(&self.manager), address.kind, &access, priority));
-        let store = access.connection.filter(|_| budget.are_repeats_free()).map(|connection| {
-            let manager = Arc::clone(&self.manager);
-            Arc::new(CatalogResponses { manager, connection }) as Arc<dyn ResponseStore>
-        });
+        let store = match access.connection {
+            Some(connection) if budget.are_repeats_free() => {
+                let manager = Arc::clone(&self.manager);
+                Some(Arc::new(CatalogResponses { manager, connection }) as Arc<dyn ResponseStore>)
+            }
+            _ => None,
+        };
         let states = Arc::new(CatalogAccountStates {
             manager: Arc::clone(&self.manager),
             tenant: access.tenant,

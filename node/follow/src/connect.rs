@@ -167,18 +167,20 @@ impl Forges {
         } else if !keeps_owner {
             catalog.end_configured(connection.id).await?;
         }
-        if let Some(patterns) = request.exclude_paths.as_ref().filter(|_| !keeps_owner) {
-            let except = self.unchangeable(caller, &connection).await?;
-            catalog.set_connection_exclusions(connection.id, patterns, &except).await?;
-            self.manager.wake_scheduler();
-        }
-        if let Some(patterns) = request.branches.as_ref().filter(|_| !keeps_owner) {
-            catalog.set_connection_branches(connection.id, patterns).await?;
-        }
-        if let Some(is_on) = request.pull_requests.filter(|_| !keeps_owner) {
-            let has_changed = catalog.set_indexes_pull_requests(connection.id, is_on).await;
-            if has_changed? && !is_on {
-                self.sync_companions(&connection).await?;
+        if !keeps_owner {
+            if let Some(patterns) = &request.exclude_paths {
+                let except = self.unchangeable(caller, &connection).await?;
+                catalog.set_connection_exclusions(connection.id, patterns, &except).await?;
+                self.manager.wake_scheduler();
+            }
+            if let Some(patterns) = &request.branches {
+                catalog.set_connection_branches(connection.id, patterns).await?;
+            }
+            if let Some(is_on) = request.pull_requests {
+                let has_changed = catalog.set_indexes_pull_requests(connection.id, is_on).await;
+                if has_changed? && !is_on {
+                    self.sync_companions(&connection).await?;
+                }
             }
         }
         if lifts {
@@ -345,7 +347,10 @@ impl Forges {
 
     /// Returns the webhook's URL; `None` if the server's public URL is not configured.
     pub fn webhook_url(&self, connection: &Connection) -> Option<Url> {
-        let base = self.public_url.as_ref().filter(|_| connection.kind != Kind::List.as_str())?;
+        if connection.kind == Kind::List.as_str() {
+            return None;
+        }
+        let base = self.public_url.as_ref()?;
         let path = webhook_path(&connection.kind, connection.id);
         Url::parse(&format!("{}{path}", base.trim_end_matches('/'))).ok()
     }

@@ -281,7 +281,9 @@ impl<'a> Feeds<'a> {
             self.forges.sync(issues).await?;
         }
         let catalog = self.forges.manager.catalog();
-        if let Some(code) = one.code.filter(|_| with_pull_requests && self.has_pull_requests)
+        if let Some(code) = one.code
+            && with_pull_requests
+            && self.has_pull_requests
             && let Some(companion) = catalog.pull_requests_of(&self.connection.tenant, code).await?
         {
             self.forges.sync(companion.repository.id).await?;
@@ -318,13 +320,13 @@ impl<'a> Feeds<'a> {
         let demand = self.demand(&states, repositories).await?;
         self.forges.announce_demand(self.connection, &self.account, demand);
         let pace = self.forges.pace(self.connection, self.kind, &self.account).await;
-        let seconds = pace.check_seconds().filter(|_| repositories > FEW_REPOSITORIES);
+        let seconds = if repositories > FEW_REPOSITORIES { pace.check_seconds() } else { None };
         states.is_listing_costly =
             states.pushes.works() && repositories > PAGE && pace.is_listing_costly();
         Ok(StoredFeeds {
             state: to_stored(&states),
-            code_check_seconds: seconds.filter(|_| states.pushes.works()),
-            ticket_check_seconds: seconds.filter(|_| states.tickets.works()),
+            code_check_seconds: if states.pushes.works() { seconds } else { None },
+            ticket_check_seconds: if states.tickets.works() { seconds } else { None },
         })
     }
 
@@ -349,7 +351,9 @@ impl<'a> Feeds<'a> {
                 self.kind == Kind::Github && self.fetched.lock().contains(&one.forge_id);
             if both.is_some_and(|(old, new)| old != new) && !is_fetched {
                 self.sync_tickets(one, true).await?;
-                if let Some(code) = one.code.filter(|_| stored.code_check_seconds.is_some()) {
+                if let Some(code) = one.code
+                    && stored.code_check_seconds.is_some()
+                {
                     self.sync_unless_archived(code).await?;
                 }
             }

@@ -160,7 +160,8 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         let wanted: ConnectionFilter = from_stored(&pending.filter);
         let catalog = self.manager.catalog();
-        let code = match (code.filter(|_| wanted.issues), pending.issues) {
+        let code = if wanted.issues { code } else { None };
+        let code = match (code, pending.issues) {
             (None, None) => return Ok(()),
             (None, Some(issues)) => {
                 self.manager.remove_dependent(issues).await?;

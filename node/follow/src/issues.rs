@@ -380,7 +380,10 @@ impl IssueSource {
 
     /// Notes the labels and milestones that are new in changed issues, so that a later rename of them is recognised.
     async fn learn_names(&self, cursor: &mut Cursor, changed: &[ForgeTicket]) {
-        let Some(known) = cursor.names.as_mut().filter(|_| cursor.since.is_some()) else { return };
+        if cursor.since.is_none() {
+            return;
+        }
+        let Some(known) = &mut cursor.names else { return };
         let mut used = changed.iter().flat_map(|one| one.labels.iter().chain(&one.milestone));
         if used.any(|name| known.values().all(|other| other != name))
             && let Ok(tickets) = self.tickets()

@@ -139,11 +139,16 @@ fn create_repositories(folder: &Path) {
         git(&folder, &["init", "-q", "-b", "main"]);
         files.iter().for_each(|(path, text)| std::fs::write(folder.join(path), text).unwrap());
         git(&folder, &["add", "-A"]);
-        for (path, text) in LACKING.1.iter().filter(|_| name == LACKING.0) {
-            let file = folder.with_extension("text");
-            std::fs::write(&file, text).unwrap();
-            let id = git(&folder, &["hash-object", file.to_str().unwrap()]);
-            git(&folder, &["update-index", "--add", "--cacheinfo", &format!("100644,{id},{path}")]);
+        if name == LACKING.0 {
+            for (path, text) in LACKING.1 {
+                let file = folder.with_extension("text");
+                std::fs::write(&file, text).unwrap();
+                let id = git(&folder, &["hash-object", file.to_str().unwrap()]);
+                git(
+                    &folder,
+                    &["update-index", "--add", "--cacheinfo", &format!("100644,{id},{path}")],
+                );
+            }
         }
         let tree = git(&folder, &["write-tree", "--missing-ok"]);
         let commit = git(&folder, &["commit-tree", "-m", "first", &tree]);

@@ -379,7 +379,10 @@ impl Folder {
             }
             Purpose::Mirrors => leftovers::has_mirrors(&self.path)?,
         };
-        Ok(names.into_iter().next().filter(|_| !is_ours))
+        if is_ours {
+            return Ok(None);
+        }
+        Ok(names.into_iter().next())
     }
 }
 

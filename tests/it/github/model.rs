@@ -235,8 +235,9 @@ impl State {
 
     fn answer_api(&self, path: &str, call: &Call) -> Response {
         let token = field(&call.headers, "authorization").trim_start_matches("Bearer ");
-        let Some(id) = self.tokens.get(token).filter(|_| !token.starts_with("ghr_")) else {
-            return answer(401, &json!({"message": "Bad credentials"}));
+        let id = match self.tokens.get(token) {
+            Some(id) if !token.starts_with("ghr_") => id,
+            _ => return answer(401, &json!({"message": "Bad credentials"})),
         };
         let Person { login, groups } = &self.people[id];
         let membership = |name: &String| {

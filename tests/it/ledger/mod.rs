@@ -92,11 +92,13 @@ fn forge_for(condition: Condition) -> (Forge, Git) {
     git.write("needle.py", format!("def needle(): return '{owner}'\n").as_bytes());
     git.write("requirements.txt", b"needle==1.0\n");
     git.write("CODEOWNERS", b"* @team\n");
-    for number in (0..12).filter(|_| condition == Condition::InParts) {
-        git.write(
-            &format!("{number}.txt"),
-            format!("{number}\n{}", "hay\n".repeat(500)).as_bytes(),
-        );
+    if condition == Condition::InParts {
+        for number in 0..12 {
+            git.write(
+                &format!("{number}.txt"),
+                format!("{number}\n{}", "hay\n".repeat(500)).as_bytes(),
+            );
+        }
     }
     git.commit("needle");
     git.write("later.txt", b"hay\n");

@@ -85,7 +85,10 @@ pub(crate) fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<
 pub(crate) fn hang_disk(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     pass(cluster, COMMON_RECOVERY)?;
     let any = rng.index(cluster.slots.len());
-    let node = leader(cluster).filter(|_| rng.permille(500)).unwrap_or(any);
+    let node = match leader(cluster) {
+        Some(leader) if rng.permille(500) => leader,
+        _ => any,
+    };
     impair_one(cluster, Part::Disk, node)
 }
 

@@ -51,8 +51,11 @@ fn direct_dependencies(metadata: &str) -> Result<BTreeMap<String, BTreeSet<Strin
 fn listed(text: &str) -> Result<BTreeMap<String, String>> {
     let mut found = BTreeMap::new();
     for line in text.lines() {
+        if !line.starts_with('|') {
+            continue;
+        }
         let mut cells = line.trim().trim_matches('|').split('|').map(str::trim);
-        let names = cells.next().filter(|_| line.starts_with('|')).unwrap_or_default();
+        let names = cells.next().unwrap_or_default();
         let why = cells.next().unwrap_or_default();
         for name in names.split(", ").filter_map(|name| name.strip_prefix('`')?.strip_suffix('`')) {
             if found.insert(name.to_owned(), why.to_owned()).is_some() {

@@ -116,7 +116,7 @@ impl Read {
 
     /// Extends the request to all repositories, if its kind allows that.
     pub fn widened(self) -> Self {
-        Self { repository: self.repository.filter(|_| !self.kind.can_cover_all()), ..self }
+        if self.kind.can_cover_all() { Self { repository: None, ..self } } else { self }
     }
 
     /// Returns the path and the query of the GET request.

@@ -104,7 +104,7 @@ async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError>
     };
     let attempted = attempted.unwrap_or_else(|_| Err(SendError::silent(limit)));
     // Test messages are not retried, because a person is waiting for the outcome.
-    let pause = PAUSES.get(due.attempts as usize).copied().filter(|_| !is_test);
+    let pause = if is_test { None } else { PAUSES.get(due.attempts as usize).copied() };
     let outcome = attempted.unwrap_or_else(|error| planned(error, pause.map(Duration::from_secs)));
     let delay = (OffsetDateTime::now_utc() - created_at).try_into().unwrap_or_default();
     alerts.metrics.deliveries.record(&channel.kind, &outcome, delay);

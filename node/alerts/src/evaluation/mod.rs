@@ -122,7 +122,9 @@ impl Scheduler {
         let caught_up = self.catch_up(state).await.map_err(ManagerError::from);
         let listed = state.manager.repositories_with_pushes().await;
         let error = caught_up.as_ref().err().or(listed.as_ref().err());
-        if let Some(error) = error.filter(|_| !self.is_failing) {
+        if let Some(error) = error
+            && !self.is_failing
+        {
             tracing::warn!(%error, "cannot read the pushes for alerts; they stay queued");
         }
         self.is_failing = error.is_some();

@@ -180,8 +180,10 @@ fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) 
             None if query.query().searches_pull_requests() => is_of_pull_requests(&info.tenant),
             None => !is_of_documents(&info.tenant),
         };
-        let kind = kind_of(query.about(), query.history())
-            .filter(|_| is_of_kind && query.covers(&info, &texts))?;
+        let kind = kind_of(query.about(), query.history())?;
+        if !is_of_kind || !query.covers(&info, &texts) {
+            return None;
+        }
         Some(Watch { alert, query, kind })
     };
     alerts.into_iter().filter_map(watch).collect()
@@ -351,7 +353,8 @@ impl Changes {
             cut.get_or_insert_with(|| NOT_INDEXED.to_owned());
         }
         // A manifest that cannot be read is reported only by the pushes that change it.
-        if let Some(changed) = self.files.as_ref().filter(|_| has_unread_manifests(&new))
+        if let Some(changed) = &self.files
+            && has_unread_manifests(&new)
             && has_unread_manifests(&self.search(&changed.index, watch, cut)?)
         {
             cut.get_or_insert_with(|| MANIFEST_UNREAD.to_owned());
@@ -405,7 +408,8 @@ impl Changes {
         found.shrink_to_fit();
         // Events about issues name no branch or commit, as those of the issue collection are
         // internal to this server.
-        let push = Some(&self.push).filter(|_| watch.query.about().branch().is_none());
+        let is_about_issues = watch.query.about().branch().is_some();
+        let push = if is_about_issues { None } else { Some(&self.push) };
         let mut content = EventContent {
             repository: self.record.repository.name.clone(),
             revision: push.map(|push| push.revision.clone()),

@@ -62,7 +62,7 @@ impl StatusInputs {
     /// as copies yet.
     pub(super) fn has_searchable_copy(&self, id: ShardId) -> bool {
         let Some(shard) = self.map.shard(id) else { return false };
-        let next = shard.moving_to.iter().filter(|_| shard.copied);
+        let next = if shard.copied { shard.moving_to.as_ref() } else { None };
         let mut named = shard.owner.iter().chain(&shard.replicas).chain(next);
         named.any(|node| {
             let held = self.holdings.get(node);
@@ -143,7 +143,10 @@ impl StatusInputs {
         }
         let shortage = self.node_shortage();
         let missing = missing.iter().map(|((place, cause), shards)| {
-            let advice = shortage.as_deref().filter(|_| *cause == Cause::Unassigned).unwrap_or("");
+            let advice = match shortage.as_deref() {
+                Some(shortage) if *cause == Cause::Unassigned => shortage,
+                _ => "",
+            };
             format!("a copy of {} is missing{place}: {}{advice}", listed(shards), reason_of(*cause))
         });
         let returning = returning

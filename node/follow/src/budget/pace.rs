@@ -95,7 +95,10 @@ impl Pace {
 
     /// Returns the least time in which the allowance pays for the unchanged lists of repositories. Sets take up to half of it.
     pub(crate) fn time_for(&self, requests: u64, sets_per_hour: u64) -> Duration {
-        let per_hour = self.for_own_rounds().filter(|_| !self.are_repeats_free());
+        if self.are_repeats_free() {
+            return Duration::ZERO;
+        }
+        let per_hour = self.for_own_rounds();
         let left = per_hour.map(|all| all - sets_per_hour.min(all / 2));
         Duration::from_secs(left.map_or(0, |left| requests.saturating_mul(HOUR) / left))
     }

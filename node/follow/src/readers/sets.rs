@@ -29,9 +29,10 @@ impl Readings<'_> {
         &self,
         names: Option<Vec<String>>,
     ) -> Result<Option<Vec<String>>, ScanError> {
-        let Some(names) = names.filter(|_| self.is_large()) else {
+        let Some(names) = names else { return Ok(None) };
+        if !self.is_large() {
             return Ok(None);
-        };
+        }
         let index = [INDEX.to_owned()];
         for name in if self.has_index() { &index[..] } else { &names[..] } {
             if !self.has_set(name) {

@@ -286,8 +286,10 @@ fn a_node_that_cannot_write_hands_everything_over() {
         disks.world.rules.rebalance = false;
         disks.run(secs(15));
         assert_eq!((disks.held(1), disks.downloads, disks.is_green()), (0, held, true));
-        for shard in owned.into_iter().map(|shard| shard.0 as usize).filter(|_| copies > 1) {
-            assert_eq!(disks.placement()[shard][0], before[shard][1], "not to its replica");
+        if copies > 1 {
+            for shard in owned.into_iter().map(|shard| shard.0 as usize) {
+                assert_eq!(disks.placement()[shard][0], before[shard][1], "not to its replica");
+            }
         }
         // The freed space is not filled again at once.
         (disks.world.rules.rebalance, disks.are_hand_overs_stuck) = (true, false);
