@@ -113,7 +113,7 @@ pub(crate) fn read(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
         if let Some((name, commits)) = random.choose(&indexed) {
             let kind = random.pick(&Kind::ALL);
             let old = random.index(commits.len());
-            let read = Read::new(kind, name, (old as u32 + 1, &commits[old]));
+            let read = Read::new(kind, name, old as u32 + 1, &commits[old]);
             // `search` asks for the code of all repositories.
             let read = if kind != Kind::Code && random.percent(50) { read.widened() } else { read };
             let node = &testbed.nodes[random.index(testbed.nodes.len())];

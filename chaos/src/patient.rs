@@ -73,7 +73,7 @@ impl<'a> Patient<'a> {
     pub(crate) fn read(&mut self, remote: &Remote, kind: Kind) -> Option<Answer> {
         let old = remote.repository.newest().div_ceil(2);
         let id = &remote.repository.commits[old as usize - 1];
-        let call = Call::Read(Read::new(kind, &remote.repository.name, (old, id)));
+        let call = Call::Read(Read::new(kind, &remote.repository.name, old, id));
         let is_done = |answer: &Answer| has_current_answer(remote, &call, answer);
         Some(self.repeat(&call, "", is_done)).filter(|answer| !is_done(answer))
     }

@@ -25,7 +25,7 @@ struct Connected {
 
 impl Connected {
     /// Serves the repository at `git_path`, and connects `address` without naming the kind of forge.
-    fn start(forge: Forge, git_path: &str, (address, kind): (&str, &str), name: &str) -> Self {
+    fn start(forge: Forge, git_path: &str, address: &str, kind: &str, name: &str) -> Self {
         let link = forge.git.path().parent().unwrap().join(git_path);
         std::fs::create_dir_all(link.parent().unwrap()).unwrap();
         std::os::unix::fs::symlink(forge.git.path().join(".git"), link).unwrap();
@@ -96,7 +96,7 @@ fn azure_devops_is_connected_pushed_to_and_searched() {
     });
     let list = json!({"count": 1, "value": [app]});
     forge.host.set_answer("/corp/_apis/git/repositories", Some(list));
-    let azure = Connected::start(forge, "corp/shop/_git/app", ("corp", "azure"), "corp/shop/app");
+    let azure = Connected::start(forge, "corp/shop/_git/app", "corp", "azure", "corp/shop/app");
     azure.assert_follows(|secret| {
         let login = format!("Basic {}", base64(format!("aeterna:{secret}").as_bytes()));
         let push = json!({"eventType": "git.push", "resource": {"repository": {"id": "r1"}}});
@@ -121,8 +121,8 @@ fn bitbucket_data_center_is_connected_pushed_to_and_searched() {
     });
     let list = json!({"isLastPage": true, "values": [app]});
     forge.host.set_answer("/rest/api/1.0/projects/shop/repos", Some(list));
-    let address = ("projects/SHOP", "bitbucket-dc");
-    let bitbucket = Connected::start(forge, "scm/shop/app.git", address, "shop/app");
+    let bitbucket =
+        Connected::start(forge, "scm/shop/app.git", "projects/SHOP", "bitbucket-dc", "shop/app");
     bitbucket.assert_follows(|secret| {
         let body = br#"{"eventKey":"repo:refs_changed","repository":{"id":1}}"#;
         let proof = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), body);
@@ -139,7 +139,7 @@ fn gerrit_is_connected_pushed_to_and_searched() {
     let forge = Forge::start();
     let list = json!({"tools/app": {"id": "tools%2Fapp", "state": "ACTIVE"}});
     forge.host.set_answer("/a/projects/", Some(list));
-    let gerrit = Connected::start(forge, "a/tools/app", ("tools", "gerrit"), "tools/app");
+    let gerrit = Connected::start(forge, "a/tools/app", "tools", "gerrit", "tools/app");
     gerrit.assert_follows(|secret| {
         let update = json!({"project": "tools/app", "refName": "refs/heads/main"});
         let push = json!({"type": "ref-updated", "refUpdate": update});

@@ -16,7 +16,7 @@ fn get(guarded: &Guarded, token: &str, path: &str) -> Reply {
 
 /// Sends a request that must succeed.
 #[track_caller]
-fn send(guarded: &Guarded, token: &str, (method, path): (&str, &str), body: &Value) -> Value {
+fn send(guarded: &Guarded, token: &str, method: &str, path: &str, body: &Value) -> Value {
     let request = signed(method, &format!("/api/v1/{path}"), token).json(body);
     let reply = request.send(guarded.server.address);
     assert!(reply.status < 300, "{method} {path}: {}", reply.text());
@@ -27,5 +27,5 @@ fn send(guarded: &Guarded, token: &str, (method, path): (&str, &str), body: &Val
 #[track_caller]
 fn create_token(guarded: &Guarded, creator: &str, mut request: Value) -> String {
     request["description"] = "for a test".into();
-    send(guarded, creator, ("POST", "tokens"), &request)["secret"].as_str().unwrap().to_owned()
+    send(guarded, creator, "POST", "tokens", &request)["secret"].as_str().unwrap().to_owned()
 }

@@ -36,7 +36,7 @@ impl Connected {
     }
 
     /// Creates a signed request. Gitea signs the JSON even if a form contains it.
-    fn request(&self, delivery: &str, (kind, body): (&str, &str), signed: &str) -> Request {
+    fn request(&self, delivery: &str, kind: &str, body: &str, signed: &str) -> Request {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.secret.as_bytes());
         let proof = hmac::sign(&key, signed.as_bytes());
         let proof: String = proof.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
@@ -46,7 +46,7 @@ impl Connected {
     }
 
     fn send(&self, delivery: &str, body: &str) -> Reply {
-        self.request(delivery, (JSON, body), body).send(self.server.address)
+        self.request(delivery, JSON, body, body).send(self.server.address)
     }
 
     /// Returns the number of syncs that the forge has caused.
@@ -95,16 +95,16 @@ fn forms_and_large_messages_are_followed_and_others_refused() {
         soon(name, || !connected.server.paths(&format!("\"sequel {name}\"")).is_empty());
     };
     let form = |json: &str| format!("payload={}", escape(json));
-    fetched("form", connected.request("1", (FORM, &form(PUSH)), PUSH));
+    fetched("form", connected.request("1", FORM, &form(PUSH), PUSH));
     let commits = "x".repeat(LARGEST - PUSH.len() - 20);
     let large = PUSH.replace("}}", &format!("}},\"commits\":\"{commits}\"}}"));
-    fetched("large", connected.request("2", (JSON, &large), &large));
+    fetched("large", connected.request("2", JSON, &large, &large));
 
-    let refused = connected.request("3", (JSON, &large), PUSH).send(connected.server.address);
+    let refused = connected.request("3", JSON, &large, PUSH).send(connected.server.address);
     refused.assert_problem(401, "webhook-not-signed");
-    let refused = connected.request("4", (JSON, "payload="), "payload=");
+    let refused = connected.request("4", JSON, "payload=", "payload=");
     refused.send(connected.server.address).assert_problem(400, "webhook-not-read");
     let endless = "x".repeat(60 << 20);
-    let refused = connected.request("5", (JSON, &endless), &endless);
+    let refused = connected.request("5", JSON, &endless, &endless);
     refused.send(connected.server.address).assert_problem(413, "body-too-large");
 }

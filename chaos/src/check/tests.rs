@@ -189,7 +189,7 @@ fn promised_commits_are_indexed_at_the_end() {
 }
 
 fn read(client: &str, kind: Kind, begun: u64, answer: Answer) -> Vec<Entry> {
-    let call = Call::Read(Read::new(kind, NAME, (1, "id1")));
+    let call = Call::Read(Read::new(kind, NAME, 1, "id1"));
     vec![operation(client, span(begun, begun + 5), call, answer)]
 }
 

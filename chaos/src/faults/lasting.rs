@@ -119,8 +119,8 @@ pub(super) fn remove_while_cut_off(testbed: &Testbed, strike: impl FnOnce()) -> 
     let mut client = Patient::new(testbed, CLIENT, PATIENCE).avoiding(victim);
     let answer = client.repeat(&Call::Remove(name.clone()), "", is_done);
     ensure!(is_done(&answer), "the removal of {name} is answered with {answer:?}");
-    let first = (1, remote.repository.commits[0].as_str());
-    let reads = Kind::ALL.map(|kind| Call::Read(Read::new(kind, &name, first)));
+    let first = remote.repository.commits[0].as_str();
+    let reads = Kind::ALL.map(|kind| Call::Read(Read::new(kind, &name, 1, first)));
     std::thread::scope(|scope| {
         for call in [SEARCH].into_iter().chain(reads) {
             scope.spawn(|| send_request(testbed, CLIENT, victim, call, ""));

@@ -40,7 +40,8 @@ impl PartialEq for CacheInputs {
 impl VisibleAccounts {
     pub(super) fn of(
         &self,
-        (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Permissions>>),
+        policies: Arc<PolicyEvaluator>,
+        readers: Option<Arc<Permissions>>,
         caller: &Actor,
         ceiling: Ceiling,
         of_tenant: Visible,

@@ -142,7 +142,8 @@ impl Callers {
     pub(super) async fn record(
         &self,
         catalog: &Catalog,
-        (caller, unknown): (&Actor, MissingClaims),
+        caller: &Actor,
+        unknown: MissingClaims,
         issued_at: OffsetDateTime,
     ) -> Result<(), CatalogError> {
         catalog.record_partial_sign_in(caller, unknown, issued_at).await?;
@@ -331,10 +332,11 @@ impl Control {
         issued_at: OffsetDateTime,
         freshness: Freshness,
     ) -> Result<Result<Actor, Ended>, CatalogError> {
-        let own = (&identity.caller, identity.unknown());
-        let person = self.callers.person(catalog, own.0, freshness).await?;
+        let own = &identity.caller;
+        let own_unknown = identity.unknown();
+        let person = self.callers.person(catalog, own, freshness).await?;
         let (Some(person), Some(provider)) = (person, &self.methods.provider) else {
-            return Ok(self.check_known(own).map(|()| own.0.clone()));
+            return Ok(self.check_known(own, own_unknown).map(|()| own.clone()));
         };
         if is_signed_out(&person, issued_at) {
             return Ok(Err(Ended::SignedOut));
@@ -342,14 +344,14 @@ impl Control {
         let last =
             person.last_sign_in.as_ref().filter(|(last, at)| self.check_sign_in(last, *at).is_ok());
         let (caller, unknown) = match last {
-            Some((last, _)) => provider.complete(own, (last, person.unknown)),
-            None => (own.0.clone(), own.1),
+            Some((last, _)) => provider.complete((own, own_unknown), (last, person.unknown)),
+            None => (own.clone(), own_unknown),
         };
-        if let Err(ended) = self.check_known((&caller, unknown)) {
+        if let Err(ended) = self.check_known(&caller, unknown) {
             return Ok(Err(ended));
         }
         // Recording what was taken from the last sign-in would keep it valid forever.
-        let has_borrowed = caller != *own.0 || unknown.groups != own.1.groups;
+        let has_borrowed = caller != *own || unknown.groups != own_unknown.groups;
         // A token without groups must not outrank an earlier one that has them.
         let issued_at = if unknown.groups {
             issued_at.min(person.issued_at.unwrap_or(OffsetDateTime::UNIX_EPOCH))
@@ -366,7 +368,7 @@ impl Control {
         if is_news
             && !has_borrowed
             && catalog.is_available()
-            && let Err(error) = self.callers.record(catalog, (&caller, unknown), issued_at).await
+            && let Err(error) = self.callers.record(catalog, &caller, unknown, issued_at).await
         {
             tracing::warn!(%error, "cannot record a sign-in; the next request tries again");
         }
@@ -374,10 +376,7 @@ impl Control {
     }
 
     /// Checks that a caller gains nothing by the claims that are unknown or misread.
-    pub(super) fn check_known(
-        &self,
-        (caller, unknown): (&Actor, MissingClaims),
-    ) -> Result<(), Ended> {
+    pub(super) fn check_known(&self, caller: &Actor, unknown: MissingClaims) -> Result<(), Ended> {
         if caller.sign_in == SignInMethod::Proxy
             && let Some(trusted) = &self.methods.proxy
             && trusted.proxy.hides_group(caller, &self.policies.now())
@@ -437,7 +436,7 @@ impl Control {
             known.person.as_deref()
         {
             self.check_sign_in(last, *at)?;
-            self.check_known((last, *unknown))?;
+            self.check_known(last, *unknown)?;
             owner = Some(last);
         }
         lineage.actor(owner).ok_or(Ended::Inactive)
@@ -459,7 +458,7 @@ impl Control {
             None => (stored, since.unwrap_or_else(OffsetDateTime::now_utc)),
         };
         self.check_sign_in(caller, at)?;
-        self.check_known((caller, person.unknown))?;
+        self.check_known(caller, person.unknown)?;
         Ok(caller.clone())
     }
 

@@ -290,8 +290,10 @@ impl Access {
         let of_tenant = self.manager.visible(&collection(&caller.tenant, ACCOUNTS));
         match (self.control_of(caller), of_tenant) {
             (Some(control), of_tenant) => {
-                let decide = (control.policies.now(), control.readers.now());
-                control.visible_accounts.of(decide, caller, control.ceiling(caller), of_tenant)
+                let policies = control.policies.now();
+                let readers = control.readers.now();
+                let ceiling = control.ceiling(caller);
+                control.visible_accounts.of(policies, readers, caller, ceiling, of_tenant)
             }
             (None, Visible::Only(ids)) if !ids.is_empty() => {
                 Visible::Only(Arc::new(ids.iter().copied().chain([EVERY_ACCOUNT]).collect()))

@@ -183,7 +183,7 @@ impl Access {
             return Ok(());
         }
         let linked = self.link_by_claims(caller, &|name: &str| proxied.claim(name)).await;
-        control.callers.record(catalog, (caller, proxied.unknown), issued_at).await?;
+        control.callers.record(catalog, caller, proxied.unknown, issued_at).await?;
         let last = person.last_sign_in.as_ref();
         let is_same_visit = last.is_some_and(|(last, at)| last == caller && now - *at < ABSENCE);
         if is_accepted && !is_same_visit {
@@ -210,7 +210,7 @@ impl Control {
         }
         let completed = person.and_then(|person| self.completed(proxied, &person));
         let (caller, unknown) = completed.unwrap_or_else(|| (own.0.clone(), own.1));
-        Ok(self.check_known((&caller, unknown)).map(|()| caller))
+        Ok(self.check_known(&caller, unknown).map(|()| caller))
     }
 
     /// Fills in unknown claims if the person's last sign-in was at the identity provider. An earlier sign-in through

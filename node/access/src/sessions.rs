@@ -83,8 +83,9 @@ impl Access {
         issued_at: OffsetDateTime,
     ) -> Result<(), SignInFailure> {
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
-        let complete = (caller, MissingClaims::default());
-        let recorded = control.callers.record(self.manager.catalog(), complete, issued_at).await;
+        let unknown = MissingClaims::default();
+        let recorded =
+            control.callers.record(self.manager.catalog(), caller, unknown, issued_at).await;
         recorded.map_err(|error| unavailable(&error))
     }
 

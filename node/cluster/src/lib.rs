@@ -143,7 +143,7 @@ impl Opening {
         let cold = ColdStorage::open_shared(&start::cold_config(config)?, config.cold_limits())?;
         let cold = Arc::new(cold);
         let folder = config.data.join(FOLDER);
-        let claimed = start::claim(&folder, &cold, (&name, config), starting).await?;
+        let claimed = start::claim(&folder, &cold, &name, config, starting).await?;
         let listener = TcpListener::bind(listen)
             .await
             .map_err(|source| StartError::Listen { address: listen, source })?;

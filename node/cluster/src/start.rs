@@ -278,7 +278,8 @@ pub(super) struct ClusterIdentity {
 pub(super) async fn claim(
     folder: &Path,
     cold: &ColdStorage,
-    (name, config): (&NodeName, &Config),
+    name: &NodeName,
+    config: &Config,
     starting: &Starting,
 ) -> Result<ClusterIdentity, StartError> {
     fs::create_dir_all(folder).map_err(file_error(folder))?;

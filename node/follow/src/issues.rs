@@ -269,14 +269,14 @@ impl IssueSource {
         self.follow_names(&mut cursor, into).await?;
         let started = Instant::now();
         let before = cursor.clone();
-        let last = (before.last, before.last_pull.unwrap_or(before.last));
+        let last_pull = before.last_pull.unwrap_or(before.last);
         let has_advanced = |cursor: &Cursor| {
             cursor.unfinished != before.unfinished || cursor.read_of_page != before.read_of_page
         };
         let mut is_current = false;
         loop {
             let read = if !is_current {
-                let is_last = self.read_page(&mut cursor, last, into).await;
+                let is_last = self.read_page(&mut cursor, before.last, last_pull, into).await;
                 is_last.map(|is_last| is_current = is_last)
             } else if let Some(key) = cursor.comments.next_due(now()) {
                 self.read_due(key, &mut cursor, into).await
@@ -421,7 +421,8 @@ impl IssueSource {
     async fn read_page(
         &self,
         cursor: &mut Cursor,
-        (last, last_pull): (u64, u64),
+        last: u64,
+        last_pull: u64,
         into: &mut dyn DocumentSink,
     ) -> Result<bool, ManagerError> {
         let (begun, next) = cursor.unfinished.clone().unzip();

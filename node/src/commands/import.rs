@@ -123,7 +123,7 @@ async fn import(args: &ClusterImportArgs) -> Result<(), Failure> {
             format!("{error}\nThe import is unfinished; run the command again to continue it.")
         })?;
     }
-    let notes = notes::all(&source, &node, (&git_data, &secrets), shares_bucket).await?;
+    let notes = notes::all(&source, &node, &git_data, &secrets, shares_bucket).await?;
     let mut out = io::stdout().lock();
     if !notes.is_empty() {
         writeln!(out, "\nNeeds attention:")?;

@@ -34,12 +34,12 @@ fn a_destination_gets_no_more_than_the_token_that_set_it() {
     let ina = json!({"principal": "ina", "roles": ["developer"], "groups": ["insiders"]});
     let ina = create_token(&guarded, ADMINISTRATOR, ina);
     let narrowed = json!({"description": "CI", "groups": []});
-    let narrowed = send(&guarded, &ina, ("POST", "tokens"), &narrowed);
+    let narrowed = send(&guarded, &ina, "POST", "tokens", &narrowed);
     let ci = narrowed["secret"].as_str().unwrap();
     let own = WebhookReceiver::start();
     let other = WebhookReceiver::start();
-    let change = |token: &str, body: Value| send(&guarded, token, ("PATCH", "alerts/keys"), &body);
-    let resume = || send(&guarded, &ina, ("POST", "alerts/keys/resume"), &json!({}));
+    let change = |token: &str, body: Value| send(&guarded, token, "PATCH", "alerts/keys", &body);
+    let resume = || send(&guarded, &ina, "POST", "alerts/keys/resume", &json!({}));
     let feed = |changed: &Value| {
         let url = changed["feedUrl"].as_str().unwrap();
         guarded.server.get(&url[url.find("/feeds/").unwrap()..])
@@ -52,7 +52,7 @@ fn a_destination_gets_no_more_than_the_token_that_set_it() {
     };
 
     let alert = json!({"name": "keys", "query": "password", "webhookUrl": own.url("")});
-    send(&guarded, &ina, ("POST", "alerts"), &alert);
+    send(&guarded, &ina, "POST", "alerts", &alert);
     let of_ci = change(ci, json!({"feed": true, "slackUrl": other.url("")}));
     resume();
     push("b.txt");

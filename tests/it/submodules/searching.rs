@@ -48,7 +48,8 @@ fn paged(query: &str, search: &dyn Fn(&str, &str) -> Reply) -> Vec<String> {
 
 fn assert_like_git(
     family: &Family,
-    (name, branch): (&str, &str),
+    name: &str,
+    branch: &str,
     cli: &dyn Fn(&[&str]) -> Ran,
     search: &dyn Fn(&str, &str) -> Reply,
 ) {
@@ -76,7 +77,7 @@ fn searches_of_each_branch_equal_git_grep() {
     assert_says(&added, 0, &[]);
     let search = |query: &str, rest: &str| server.search(query, rest);
     for branch in ["main", "next"] {
-        assert_like_git(&family, ("acme/app", branch), &|words| server.cli(words), &search);
+        assert_like_git(&family, "acme/app", branch, &|words| server.cli(words), &search);
     }
 
     family.git("app", &["merge", "-q", "next"]);
@@ -100,7 +101,7 @@ fn a_recursive_clone_is_searched_without_its_remotes() {
     }
     assert_says(&server.cli(&["repo", "add", &family.path("clone"), "--submodules"]), 0, &[]);
     let search = |query: &str, rest: &str| server.search(query, rest);
-    assert_like_git(&family, ("acme/clone", "main"), &|words| server.cli(words), &search);
+    assert_like_git(&family, "acme/clone", "main", &|words| server.cli(words), &search);
 }
 
 #[test]
@@ -114,7 +115,7 @@ fn searches_of_a_cluster_equal_git_grep() {
     let owner = cluster.owner_of(0, "acme/app");
     for (node, branch) in [(owner, "main"), ((owner + 1) % 3, "next")] {
         let search = |query: &str, rest: &str| cluster.search((node + 1) % 3, query, rest);
-        assert_like_git(&family, ("acme/app", branch), &|words| cluster.cli(node, words), &search);
+        assert_like_git(&family, "acme/app", branch, &|words| cluster.cli(node, words), &search);
     }
 }
 

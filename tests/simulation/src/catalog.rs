@@ -96,7 +96,7 @@ impl Catalog {
         fence: Fence,
         work: impl FnOnce(&mut Tables) -> Result<(), CatalogError> + Send + 'static,
     ) -> Result<(), CatalogError> {
-        self.checker.check_write((self.node, fence.shard), "the catalog");
+        self.checker.check_write(self.node, fence.shard, "the catalog");
         self.call(work).await
     }
 

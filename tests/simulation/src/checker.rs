@@ -102,7 +102,7 @@ impl Checker {
 
     /// Records that a node has applied a log entry. `made` is the term and Raft id of the leader that created the
     /// entry.
-    pub(crate) fn observe_applied(&self, node: &str, (group, index): (u32, u64), made: (u64, u64)) {
+    pub(crate) fn observe_applied(&self, node: &str, group: u32, index: u64, made: (u64, u64)) {
         let mut state = self.0.lock();
         let known = *state.applied.entry((group, index)).or_insert(made);
         if known != made {
@@ -133,7 +133,7 @@ impl Checker {
     }
 
     /// Checks a request that would change a shard in the catalog or in cold storage, even if it is refused.
-    pub(crate) fn check_write(&self, (node, shard): (usize, u32), target: &str) {
+    pub(crate) fn check_write(&self, node: usize, shard: u32, target: &str) {
         let mut state = self.0.lock();
         if state.stand_ins.contains(&(node, shard)) {
             state.fail(format!("node {node} stands in for shard {shard}, and writes to {target}"));
@@ -202,7 +202,8 @@ impl Checker {
     /// on their disks and in the catalog's queue.
     pub(crate) fn check_deletion(
         &self,
-        (node, shard): (usize, u32),
+        node: usize,
+        shard: u32,
         holders: &BTreeSet<NodeName>,
         deleted: &BTreeSet<Document>,
         kept: &BTreeSet<Document>,
@@ -229,7 +230,8 @@ impl Checker {
     /// of `before` may be missing. Uploads that a former owner finishes after the update do not count.
     pub(crate) fn check_copy(
         &self,
-        (node, shard): (usize, u32),
+        node: usize,
+        shard: u32,
         before: &BTreeSet<Document>,
         documents: &BTreeSet<Document>,
     ) {
@@ -252,7 +254,8 @@ impl Checker {
     /// checked cold storage.
     pub(crate) fn check_current_copy(
         &self,
-        (node, shard): (usize, u32),
+        node: usize,
+        shard: u32,
         uploaded: &BTreeSet<Document>,
         documents: &BTreeSet<Document>,
     ) {
@@ -474,10 +477,10 @@ mod tests {
     #[test]
     fn applied_entries_that_contradict_each_other_are_found() {
         let checker = Checker::default();
-        checker.observe_applied("a", (0, 7), (1, 10));
-        checker.observe_applied("b", (0, 7), (1, 10));
+        checker.observe_applied("a", 0, 7, (1, 10));
+        checker.observe_applied("b", 0, 7, (1, 10));
         assert_eq!(checker.failure(), None);
-        checker.observe_applied("b", (0, 7), (2, 11));
+        checker.observe_applied("b", 0, 7, (2, 11));
         assert_failure(&checker, "b has applied entry 7");
     }
 
@@ -497,10 +500,10 @@ mod tests {
         let checker = Checker::default();
         (0..2).for_each(|node| checker.stands_in(node, 0));
         checker.takes_over(0, 0);
-        checker.check_write((0, 0), "the catalog");
-        checker.check_write((1, 1), "the catalog");
+        checker.check_write(0, 0, "the catalog");
+        checker.check_write(1, 1, "the catalog");
         assert_eq!(checker.failure(), None);
-        checker.check_write((1, 0), "the catalog");
+        checker.check_write(1, 0, "the catalog");
         assert_failure(&checker, "node 1 stands in for shard 0, and writes");
     }
 
@@ -532,9 +535,9 @@ mod tests {
     fn a_copy_that_matches_no_upload_is_found() {
         let checker = Checker::default();
         checker.begin_upload(0, &BTreeSet::from([1, 2]));
-        checker.check_copy((1, 0), &BTreeSet::new(), &BTreeSet::from([1, 2]));
+        checker.check_copy(1, 0, &BTreeSet::new(), &BTreeSet::from([1, 2]));
         assert_eq!(checker.failure(), None);
-        checker.check_copy((1, 0), &BTreeSet::new(), &BTreeSet::from([1]));
+        checker.check_copy(1, 0, &BTreeSet::new(), &BTreeSet::from([1]));
         assert_failure(&checker, "that nobody has uploaded: {1}");
     }
 
@@ -546,9 +549,9 @@ mod tests {
         }
         checker.uploaded(NEW, checker.moment(), &BTreeSet::from([1, 3]));
         // Late uploads of a former owner do not count.
-        checker.check_copy((1, 0), &BTreeSet::from([1, 2]), &BTreeSet::from([1, 3]));
+        checker.check_copy(1, 0, &BTreeSet::from([1, 2]), &BTreeSet::from([1, 3]));
         assert_eq!(checker.failure(), None);
-        checker.check_copy((1, 0), &BTreeSet::from([1, 3]), &BTreeSet::from([1, 2]));
+        checker.check_copy(1, 0, &BTreeSet::from([1, 3]), &BTreeSet::from([1, 2]));
         assert_failure(&checker, "node 1's copy of shard 0 goes back: [3]");
     }
 
@@ -557,9 +560,9 @@ mod tests {
         let checker = Checker::default();
         checker.uploaded(OLD, checker.moment(), &BTreeSet::from([1]));
         checker.uploaded(NEW, checker.moment(), &BTreeSet::from([1, 2]));
-        checker.check_current_copy((1, 0), &checker.uploads_of(0, OLD.epoch), &BTreeSet::from([1]));
+        checker.check_current_copy(1, 0, &checker.uploads_of(0, OLD.epoch), &BTreeSet::from([1]));
         assert_eq!(checker.failure(), None);
-        checker.check_current_copy((1, 0), &checker.uploads_of(0, NEW.epoch), &BTreeSet::from([1]));
+        checker.check_current_copy(1, 0, &checker.uploads_of(0, NEW.epoch), &BTreeSet::from([1]));
         assert_failure(&checker, "counts as up to date, without [2]");
     }
 
@@ -593,9 +596,9 @@ mod tests {
         let holders = BTreeSet::from(["a".parse().unwrap()]);
         (1..=3).for_each(|document| checker.acknowledged(0, document));
         checker.uploaded(OLD, checker.moment(), &BTreeSet::from([1]));
-        checker.check_deletion((1, 0), &holders, &BTreeSet::from([1, 2]), &BTreeSet::from([2]));
+        checker.check_deletion(1, 0, &holders, &BTreeSet::from([1, 2]), &BTreeSet::from([2]));
         assert_eq!(checker.failure(), None);
-        checker.check_deletion((1, 0), &holders, &BTreeSet::from([2, 3]), &BTreeSet::from([2]));
+        checker.check_deletion(1, 0, &holders, &BTreeSet::from([2, 3]), &BTreeSet::from([2]));
         assert_failure(&checker, "the only copy of [3]");
     }
 

@@ -347,7 +347,7 @@ impl Cluster {
             }
             if let Some((index, term, disk)) = process.consensus.last_applied() {
                 let group = process.consensus.incarnation();
-                self.checker.observe_applied(&name, (group, index), (term, disk.0));
+                self.checker.observe_applied(&name, group, index, (term, disk.0));
             }
             if let Some(why) = status.stopped {
                 self.checker.fail(format!("the Raft group of {name} has stopped: {why}"));

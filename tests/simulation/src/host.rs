@@ -34,7 +34,8 @@ const PROBES: usize = 2;
 pub(crate) struct HostSetup {
     pub node: usize,
     pub disk: PathBuf,
-    pub cluster: (Uuid, u32),
+    pub cluster: Uuid,
+    pub shards: u32,
     pub cold: ColdStorage,
     pub catalog: Catalog,
     pub checker: Arc<Checker>,
@@ -43,7 +44,7 @@ pub(crate) struct HostSetup {
 }
 
 /// Returns settings with short intervals, because a simulation lasts only minutes.
-fn config((cluster, shards): (Uuid, u32), cold: ColdStorage) -> ClusterShards {
+fn config(cluster: Uuid, shards: u32, cold: ColdStorage) -> ClusterShards {
     ClusterShards {
         upload_retry: Duration::from_millis(300),
         upload_retry_longest: Duration::from_millis(600),
@@ -185,7 +186,7 @@ impl ShardBackend for Indexes {
         let before = if was_upload { self.documents(shard) } else { BTreeSet::new() };
         exchange()?;
         let index = self.read(shard)?;
-        self.checker.check_copy((self.node, shard), &before, index.documents());
+        self.checker.check_copy(self.node, shard, &before, index.documents());
         self.log(|| format!("a copy of shard {shard}: {} documents", index.documents().len()));
         self.with(shard, |open| (open.index, open.is_upload) = (index, true));
         Ok(())
@@ -268,7 +269,7 @@ impl ShardBackend for Indexes {
             }
             ShardEvent::IsCurrent => {
                 let due = self.with(shard, |open| open.due.clone());
-                self.checker.check_current_copy((self.node, shard), &due, &self.documents(shard));
+                self.checker.check_current_copy(self.node, shard, &due, &self.documents(shard));
             }
         }
     }
@@ -276,13 +277,14 @@ impl ShardBackend for Indexes {
 
 impl Host {
     pub(crate) fn new(parts: HostSetup) -> Arc<Self> {
-        let HostSetup { node, disk, cluster, cold, catalog, checker, is_full, heartbeats } = parts;
+        let HostSetup { node, disk, cluster, shards, cold, catalog, checker, is_full, heartbeats } =
+            parts;
         let (open, writing, in_flight) = Default::default();
         let indexes = Indexes { node, disk, catalog, checker, open, writing, in_flight, is_full };
         Arc::new(Self {
-            shards: Arc::new(Shards::new(config(cluster, cold))),
+            shards: Arc::new(Shards::new(config(cluster, shards, cold))),
             indexes: Arc::new(indexes),
-            count: cluster.1,
+            count: shards,
             heartbeats,
             failed_probes: AtomicUsize::new(0),
         })
@@ -533,7 +535,7 @@ impl LocalShards for Host {
             self.indexes.log(|| format!("deleted shard {shard}"));
             let mut kept = self.indexes.disk(self.documents_elsewhere(shard))?;
             kept.extend(catalog.planned(shard));
-            checker.check_deletion((*node, shard), &holders, deleted.documents(), &kept);
+            checker.check_deletion(*node, shard, &holders, deleted.documents(), &kept);
         }
         Ok(is_done)
     }

@@ -234,7 +234,8 @@ pub(crate) async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
     let host = Host::new(host::HostSetup {
         node: *number,
         disk: setup.folder.clone(),
-        cluster: (claim.cluster, claim.shards),
+        cluster: claim.cluster,
+        shards: claim.shards,
         cold,
         catalog: setup.catalog.clone(),
         checker: Arc::clone(checker),

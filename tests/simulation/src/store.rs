@@ -40,7 +40,7 @@ impl Store {
         let key: &str = location.as_ref();
         let number = key.strip_prefix("shards/").and_then(|rest| rest.split('/').next());
         if let Some(shard) = number.and_then(|number| number.parse::<u32>().ok()) {
-            self.checker.check_write((self.node, shard), key);
+            self.checker.check_write(self.node, shard, key);
         }
     }
 

@@ -100,10 +100,10 @@ struct Item {
 }
 
 impl Read {
-    /// Returns a request for one repository. `old` is the number and id of the commit for [`Kind::OldCommit`].
-    pub fn new(kind: Kind, repository: &str, (number, id): (u32, &str)) -> Self {
+    /// Returns a request for one repository. `old_number` and `old_id` identify the commit for [`Kind::OldCommit`].
+    pub fn new(kind: Kind, repository: &str, old_number: u32, old_id: &str) -> Self {
         let past = match kind {
-            Kind::OldCommit => Some((number, id.to_owned())),
+            Kind::OldCommit => Some((old_number, old_id.to_owned())),
             Kind::Tag => Some((TAGGED, TAG.to_owned())),
             _ => None,
         };
@@ -327,7 +327,7 @@ mod tests {
 
     #[test]
     fn a_denied_file_is_an_answer_and_an_unavailable_one_is_not() {
-        let read = Read::new(Kind::File, NAME, (1, "id"));
+        let read = Read::new(Kind::File, NAME, 1, "id");
         let denied = read.parse(404, &json!({"code": "path-not-found"})).unwrap();
         assert!(denied.complete && denied.repositories.is_empty());
         assert_eq!(read.parse(503, &json!({"code": "mirror-pending"})), None);

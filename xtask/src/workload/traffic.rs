@@ -135,7 +135,7 @@ impl Workload {
     fn read(&self, kind: Kind, place: usize) -> Read {
         let repository = self.repositories[place].lock();
         let old = &repository.commits[OLD_COMMIT as usize - 1];
-        Read::new(kind, &repository.name, (OLD_COMMIT, old))
+        Read::new(kind, &repository.name, OLD_COMMIT, old)
     }
 
     /// Sends a request. Also returns whether the answer has the newest commits.

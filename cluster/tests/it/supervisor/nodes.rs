@@ -228,7 +228,10 @@ impl Nodes {
         tokio::spawn(async move { served.await.unwrap() });
         let facts = tokio::sync::watch::Sender::new(facts);
         let publishing = publish_facts(
-            (membership.clone(), consensus.clone(), router.clone(), host.clone()),
+            membership.clone(),
+            consensus.clone(),
+            router.clone(),
+            host.clone(),
             facts.subscribe(),
             self.reports_holdings,
         );
@@ -404,12 +407,10 @@ fn holdings(copies: impl IntoIterator<Item = ShardId>) -> Holdings {
 }
 
 async fn publish_facts(
-    (membership, consensus, router, host): (
-        Arc<Membership>,
-        Arc<Consensus>,
-        Arc<Router>,
-        Arc<Host>,
-    ),
+    membership: Arc<Membership>,
+    consensus: Arc<Consensus>,
+    router: Arc<Router>,
+    host: Arc<Host>,
     mut facts: tokio::sync::watch::Receiver<Facts>,
     reports_holdings: bool,
 ) {

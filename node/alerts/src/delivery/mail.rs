@@ -147,7 +147,8 @@ fn compose(from: Mailbox, to: Address, message: &Message) -> Result<lettre::Mess
 }
 
 pub(super) async fn send(
-    (config, grant): (&Config, &ClientGrant),
+    config: &Config,
+    grant: &ClientGrant,
     to: Address,
     message: &Message,
 ) -> Result<(), SendError> {

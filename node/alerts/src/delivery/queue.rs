@@ -212,7 +212,7 @@ async fn send(alerts: &Alerts, channel: &Channel, message: &Message) -> Result<(
                 let error = format!("the owner's alerts have sent {most} e-mails within an hour (`alerts.mails_per_hour`)");
                 SendError::Postponed(error, wait)
             })?;
-            return mail::send((config, &alerts.mail_grant), to, message).await;
+            return mail::send(config, &alerts.mail_grant, to, message).await;
         }
         WEBHOOK => webhook::body(message),
         SLACK => chat::body(message, chat::slack),

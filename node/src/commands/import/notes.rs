@@ -57,7 +57,8 @@ impl fmt::Display for Note {
 pub(super) async fn all(
     source: &Source,
     node: &Loaded,
-    (git_data, secrets): (&GitData, &Secrets),
+    git_data: &GitData,
+    secrets: &Secrets,
     shares_bucket: bool,
 ) -> Result<Vec<Note>, Failure> {
     let mut notes = of_access(source, &node.config).await?;
