@@ -73,13 +73,14 @@ fn best(letters: &[Letter], word: &str) -> Option<(i32, Vec<usize>)> {
         let mut adjacent = None;
         let mut distant = None;
         for (at, letter) in letters.iter().enumerate() {
-            let before = if rows.is_empty() { Some((0, 0)) } else { adjacent.max(distant) };
-            row.push(match before {
-                Some((points, from)) if letter.lower == wanted => {
-                    Some((points + letter.points, from))
-                }
-                _ => None,
-            });
+            let before = if letter.lower != wanted {
+                None
+            } else if rows.is_empty() {
+                Some((0, 0))
+            } else {
+                adjacent.max(distant)
+            };
+            row.push(before.map(|(points, from)| (points + letter.points, from)));
             let above = rows.last().and_then(|above| *above.get(at)?);
             adjacent = above.map(|(points, _)| (points + ADJACENT, at));
             distant = distant.max(above.map(|(points, _)| (points + GAP, at)));

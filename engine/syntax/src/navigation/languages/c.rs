@@ -327,9 +327,10 @@ fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 }
 
 fn inner<'t>(declarator: &Node<'t>) -> Option<Node<'t>> {
-    let is_wrapper = declarator.kind().ends_with("declarator");
-    let wrapped = declarator.field("declarator").or_else(|| declarator.first());
-    if is_wrapper { wrapped } else { None }
+    if !declarator.kind().ends_with("declarator") {
+        return None;
+    }
+    declarator.field("declarator").or_else(|| declarator.first())
 }
 
 /// Defines the name in one declarator of the declaration `node`.

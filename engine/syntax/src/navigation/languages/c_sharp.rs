@@ -453,10 +453,8 @@ fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             b.variable(parameter.field("name").unwrap_or(parameter), space, value, 0);
             b.read_each(parameter.parts().filter(|it| it.is("attribute_list")));
             let is_optional = parameter.has_token("=");
-            if let Some(default) = parameter.parts().last()
-                && is_optional
-            {
-                b.read(default);
+            if is_optional {
+                b.read(parameter.parts().last());
             }
             b.signature(|it| it.optional += usize::from(is_optional));
         }
@@ -521,8 +519,7 @@ fn attribute(b: &mut Builder<'_>, node: Node<'_>) {
         if pair.has_token("=") {
             b.member(class, own, VALUE);
         }
-        let is_named = own.is_some() && pair.has_token(":");
-        let name = if is_named { own } else { None };
+        let name = if pair.has_token(":") { own } else { None };
         b.argument(class, index, name, value);
     }
 }

@@ -353,9 +353,7 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
 fn class_parameter(b: &mut Builder<'_>, node: Node<'_>, class: ScopeId) {
     b.read(node.part("modifiers"));
     let declared = b.read(node.parts().find(is_type));
-    let last = node.parts().last();
-    let has_default = last.is_some() && node.has_token("=");
-    let default = if has_default { last } else { None };
+    let default = if node.has_token("=") { node.parts().last() } else { None };
     b.read_as(default, declared);
     b.parameter(declared, UNKNOWN);
     let own = node.part("identifier");
@@ -503,9 +501,7 @@ fn this(b: &mut Builder<'_>, label: Option<Node<'_>>) -> ExprId {
 fn arguments(b: &mut Builder<'_>, callee: ExprId, list: Option<Node<'_>>) -> Vec<ExprId> {
     let mut values = Vec::new();
     for (index, argument) in list.parts().enumerate() {
-        let first = argument.first();
-        let is_named = first.is_some() && argument.has_token("=");
-        let name = if is_named { first } else { None };
+        let name = if argument.has_token("=") { argument.first() } else { None };
         values.push(b.argument(callee, index, name, argument.parts().last()));
     }
     values

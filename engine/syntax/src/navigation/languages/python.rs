@@ -429,14 +429,10 @@ fn function(b: &mut Builder<'_>, node: Node<'_>, mut receiver: Option<ExprId>) -
             let (declared, default) = b.within(outer, |b| {
                 (annotation(b, parameter.field("type")), b.read_field(parameter, "value"))
             });
-            let inner = if let Some(name) = parameter.field("name") {
-                name
-            } else if let Some(first) = parameter.first()
-                && parameter.is("typed_parameter")
-            {
-                first
-            } else {
-                parameter
+            let inner = match parameter.field("name") {
+                Some(name) => name,
+                None if parameter.is("typed_parameter") => parameter.first().unwrap_or(parameter),
+                None => parameter,
             };
             if inner.kind().ends_with("splat_pattern") {
                 b.signature(|it| it.is_variadic = true);

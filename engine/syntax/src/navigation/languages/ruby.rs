@@ -80,9 +80,8 @@ fn body(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         b.read_field(parameter, "value");
         let is_keyword = parameter.is("keyword_parameter");
         let space = if is_keyword { VARIABLE | Space::KEYWORD } else { VARIABLE };
-        let parts = parameter.parts();
         if parameter.is("destructured_parameter") {
-            for name in parts.filter(|it| it.is("identifier")) {
+            for name in parameter.parts().filter(|it| it.is("identifier")) {
                 b.variable(name, space, UNKNOWN, 0);
             }
         }

@@ -207,10 +207,11 @@ impl<'a> Attempt<'a> {
     /// meanwhile, unless the process grows.
     pub(crate) async fn download<T>(&self, step: impl Future<Output = T>) -> T {
         let suspect = self.counted.lock().first().copied();
-        let used = if suspect.is_some() && self.is_alone() { used_kib() } else { None };
-        let Some((((id, _), before), used)) = suspect.zip(used) else {
+        let Some(((id, _), before)) = suspect else { return step.await };
+        if !self.is_alone() {
             return step.await;
-        };
+        }
+        let Some(used) = used_kib() else { return step.await };
         self.stop_watching().await;
         self.count(id, before, Evidence::None).await;
         let has_ended = AtomicBool::new(false);
