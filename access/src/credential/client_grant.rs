@@ -32,7 +32,8 @@ impl ClientGrant {
     pub async fn token(
         &self,
         endpoint: &Url,
-        (id, secret): (&str, &Secret),
+        id: &str,
+        secret: &Secret,
         scope: &str,
     ) -> Result<Secret, String> {
         if let Some(token) = self.0.cached_token(&Self::key()) {

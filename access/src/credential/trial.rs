@@ -20,7 +20,8 @@ impl Trial {
     pub fn new(
         tenant: &str,
         prefix: Prefix,
-        (user, secret): (Option<String>, Secret),
+        user: Option<String>,
+        secret: Secret,
         allow_http: bool,
     ) -> Result<Self, CredentialError> {
         let kind = Kind::Password { user };

@@ -92,8 +92,10 @@ impl Provider {
     /// that neither knows.
     pub fn complete(
         &self,
-        (caller, unknown): (&Actor, MissingClaims),
-        (last, unknown_before): (&Actor, MissingClaims),
+        caller: &Actor,
+        unknown: MissingClaims,
+        last: &Actor,
+        unknown_before: MissingClaims,
     ) -> (Actor, MissingClaims) {
         let mut caller = caller.clone();
         if unknown.roles {
@@ -124,7 +126,8 @@ impl Provider {
     /// Returns the name of an `unknown` claim without which the caller may be allowed more than the person is.
     pub fn needed_claim(
         &self,
-        (caller, unknown): (&Actor, MissingClaims),
+        caller: &Actor,
+        unknown: MissingClaims,
         policies: &PolicyEvaluator,
     ) -> Option<&str> {
         self.settings.needed_claim(caller, unknown, policies)
@@ -257,8 +260,8 @@ mod tests {
             (json!({"aud": AUDIENCE, "roles": []}), json!(["lead"]), json!(["leads"])),
         ] {
             let new = identity(&fake, claims).await;
-            let (caller, unknown) = provider(&fake)
-                .complete((&new.caller, new.unknown()), (&last.caller, last.unknown()));
+            let (caller, unknown) =
+                provider(&fake).complete(&new.caller, new.unknown(), &last.caller, last.unknown());
             assert_eq!((json!(caller.roles), json!(caller.groups)), (roles, groups));
             assert!(unknown.is_empty());
         }
@@ -297,7 +300,7 @@ mod tests {
             let policies = PolicyEvaluator::new(&[("a".to_owned(), text)].into()).unwrap();
             let agent = identity(&fake, json!({"aud": AUDIENCE, known: []})).await;
             let provider = provider(&fake);
-            let found = provider.needed_claim((&agent.caller, agent.unknown()), &policies);
+            let found = provider.needed_claim(&agent.caller, agent.unknown(), &policies);
             assert_eq!(found, needed, "{holder} with {known}");
         }
     }

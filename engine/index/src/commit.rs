@@ -129,9 +129,11 @@ impl FileDiff {
     /// Copies the changed lines from the old and the new text. `hunks` are ascending ranges of lines in both,
     /// counted from 0. `old_path` is empty unless the file was renamed.
     pub fn new(
-        (old_path, path): (&[u8], &[u8]),
+        old_path: &[u8],
+        path: &[u8],
         status: FileStatus,
-        (old, new): (&str, &str),
+        old: &str,
+        new: &str,
         hunks: &[(Range<u32>, Range<u32>)],
     ) -> Self {
         let mut content = Vec::new();

@@ -344,7 +344,7 @@ impl Control {
         let last =
             person.last_sign_in.as_ref().filter(|(last, at)| self.check_sign_in(last, *at).is_ok());
         let (caller, unknown) = match last {
-            Some((last, _)) => provider.complete((own, own_unknown), (last, person.unknown)),
+            Some((last, _)) => provider.complete(own, own_unknown, last, person.unknown),
             None => (own.clone(), own_unknown),
         };
         if let Err(ended) = self.check_known(&caller, unknown) {
@@ -388,7 +388,7 @@ impl Control {
         }
         let policies = self.policies.now();
         let needed = match (&self.methods.provider, &self.methods.proxy) {
-            (Some(provider), _) => provider.needed_claim((caller, unknown), &policies),
+            (Some(provider), _) => provider.needed_claim(caller, unknown, &policies),
             (None, Some(trusted)) => trusted.proxy.needed_claim(caller, unknown, &policies),
             (None, None) => return Err(Ended::Method),
         };

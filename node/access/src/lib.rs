@@ -253,8 +253,7 @@ impl Access {
             collection_of(caller, query.about())
         });
         let read = || self.inputs(control, &known_as).of_withheld();
-        let withheld =
-            control.withheld.of((caller, &known_as), &read, &|| self.manager.unindexed());
+        let withheld = control.withheld.of(caller, &known_as, &read, &|| self.manager.unindexed());
         if !withheld.is_empty() {
             control.readers.note_waiting(caller);
         }
@@ -264,8 +263,8 @@ impl Access {
     fn inputs(&self, control: &Control, known_as: &Actor) -> Inputs {
         let policies = control.policies.now();
         let ceiling = control.ceiling(known_as);
-        let readers = control.readers.with_changes();
-        Inputs::now(&self.manager, &known_as.tenant, policies, ceiling, readers)
+        let (readers, reader_changes) = control.readers.with_changes();
+        Inputs::now(&self.manager, &known_as.tenant, policies, ceiling, readers, reader_changes)
     }
 
     fn visible_in(&self, caller: &Actor, collection: String) -> Visible {
@@ -273,7 +272,7 @@ impl Access {
             let known_as = caller.clone().with_tenant(collection);
             let read = || self.inputs(control, &known_as);
             let unindexed = || self.manager.unindexed();
-            return Visible::Only(control.visible.of((caller, &known_as), &read, &unindexed));
+            return Visible::Only(control.visible.of(caller, &known_as, &read, &unindexed));
         }
         let of_tenant = self.manager.visible(&collection);
         match self.confinement(caller) {

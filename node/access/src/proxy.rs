@@ -225,8 +225,7 @@ impl Control {
         let serves = !proxied.unknown.is_empty()
             && last.sign_in == SignInMethod::OpenId
             && self.check_sign_in(last, *at).is_ok();
-        let own = (&proxied.caller, proxied.unknown);
-        serves.then(|| provider.complete(own, (last, person.unknown)))
+        serves.then(|| provider.complete(&proxied.caller, proxied.unknown, last, person.unknown))
     }
 }
 

@@ -146,16 +146,17 @@ impl Access {
     /// When this returns, no node accepts them any more.
     pub async fn sign_out(
         &self,
-        principal: (&str, &str),
+        tenant: &str,
+        principal: &str,
         by: &Actor,
     ) -> Result<SignedOut, CatalogError> {
         let catalog = self.manager.catalog();
         let at = OffsetDateTime::now_utc();
         let reason = format!("{} signed the alert's owner out", by.principal);
-        let mut ended = catalog.sign_out(principal, at, &reason).await?;
+        let mut ended = catalog.sign_out(tenant, principal, at, &reason).await?;
         sleep(CONFIRMED_FOR).await;
         // Until now, nodes have accepted cached credentials, which may have created further ones.
-        let late = catalog.sign_out(principal, at, &reason).await?;
+        let late = catalog.sign_out(tenant, principal, at, &reason).await?;
         if late != SignedOut::default() {
             sleep(CONFIRMED_FOR).await;
         }
@@ -201,7 +202,7 @@ impl Access {
             Err(error) => {
                 tracing::warn!(%error, "cannot compare a renewed sign-in with the last one");
                 let policies = control.policies.now();
-                let needed = provider.needed_claim((&renewed.caller, renewed.missing), &policies);
+                let needed = provider.needed_claim(&renewed.caller, renewed.missing, &policies);
                 needed.map_or(Ok(None), |_| Err(SignInFailure::Unavailable))
             }
         }

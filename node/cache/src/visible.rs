@@ -83,7 +83,8 @@ impl Inputs {
         collection: &str,
         policies: Arc<PolicyEvaluator>,
         ceiling: Ceiling,
-        (readers, reader_changes): (Option<Arc<Permissions>>, ChangeLog),
+        readers: Option<Arc<Permissions>>,
+        reader_changes: ChangeLog,
     ) -> Self {
         let (of_tenant, repository_changes) = manager.visible_with_changes(collection);
         let recorded = manager.recorded_attributes();
@@ -192,7 +193,8 @@ impl VisibleSets {
     /// entry.
     pub fn of(
         &self,
-        (caller, known_as): (&Actor, &Actor),
+        caller: &Actor,
+        known_as: &Actor,
         inputs: &dyn Fn() -> Inputs,
         unindexed: &dyn Fn() -> Unindexed,
     ) -> Ids {

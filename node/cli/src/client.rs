@@ -107,7 +107,7 @@ impl Client {
     /// Returns whether the client has a new local session.
     async fn reopen(&self) -> bool {
         let Some((folder, needs)) = &self.session else { return false };
-        let opened = super::local::session(folder, *needs, false, false).await;
+        let opened = super::local::session(folder, *needs, super::local::Audience::Program).await;
         opened.inspect(|session| self.set_token(&session.token)).is_ok()
     }
 

@@ -67,7 +67,7 @@ pub(crate) async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let typed = typed_query(args.query.as_str());
     let client = if args.local {
         let needs = index_needs(&typed);
-        let session = local::session(Path::new("."), needs, false, true).await?;
+        let session = local::session(Path::new("."), needs, local::Audience::Terminal).await?;
         Client::local(&session, Path::new("."), needs)?
     } else {
         Client::new(&args.server.server)?

@@ -36,13 +36,23 @@ pub struct OpenArgs {
     pub no_browser: bool,
 }
 
-/// Starts the server if necessary, and waits until a folder is indexed. Progress is shown if `is_shown`.
+/// The user of a session.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Audience {
+    Browser,
+    Terminal,
+    /// Progress is not shown.
+    Program,
+}
+
+/// Starts the server if necessary, and waits until a folder is indexed.
 pub(crate) async fn session(
     folder: &Path,
     needs: Needs,
-    for_browser: bool,
-    is_shown: bool,
+    audience: Audience,
 ) -> Result<Session, CommandError> {
+    let for_browser = audience == Audience::Browser;
+    let is_shown = audience != Audience::Program;
     call(Call::OpenProject { directory: directory(folder)?, needs, for_browser }, is_shown).await
 }
 
@@ -85,12 +95,12 @@ pub(crate) async fn call<T: DeserializeOwned + Send + 'static>(
 /// Returns the address for a browser. A server that a command in a sandbox has started has no port that a browser
 /// reaches, so a command with a network replaces it.
 async fn page(folder: &Path) -> Result<String, CommandError> {
-    let mut page = session(folder, Needs::default(), true, true).await?.page;
+    let mut page = session(folder, Needs::default(), Audience::Browser).await?.page;
     let port = page.as_ref().and_then(|page| Url::parse(page).ok()?.port());
     if !port.is_some_and(is_reachable) {
         if has_network() {
             Home::of_user().stop_server().map_err(CommandError::other)?;
-            page = session(folder, Needs::default(), true, true).await?.page;
+            page = session(folder, Needs::default(), Audience::Browser).await?.page;
         } else if page.is_some() {
             eprintln!("warning: {NO_NETWORK}");
         }

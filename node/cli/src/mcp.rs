@@ -62,7 +62,8 @@ struct Local(PathBuf);
 impl Local {
     async fn session(&self, needs: Needs) -> Result<Session, Failure> {
         let late = "the folder is still being indexed; try again in a moment";
-        let session = timeout(INDEXING_WAIT, local::session(&self.0, needs, false, false)).await;
+        let session =
+            timeout(INDEXING_WAIT, local::session(&self.0, needs, local::Audience::Program)).await;
         session.map_err(|_| Failure(late.to_owned()))?.map_err(failure)
     }
 

@@ -98,7 +98,7 @@ async fn connect(
     }
     let mut needs = query.map(index_needs).unwrap_or_default();
     needs.history |= args.facets;
-    let session = local::session(Path::new("."), needs, false, true).await?;
+    let session = local::session(Path::new("."), needs, local::Audience::Terminal).await?;
     Ok((Client::local(&session, Path::new("."), needs)?, LocalPaths::of(&session)?))
 }
 

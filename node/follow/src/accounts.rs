@@ -97,7 +97,7 @@ impl Forges {
                 let name = name.trim_end_matches('/');
                 let address = DocumentAddress::Accounts { connection: connection.id }.to_string();
                 let operations = self.manager.for_caller(&caller);
-                operations.add_documents(id, (name, &address), &ACCOUNT_BRANCHES).await.map(drop)
+                operations.add_documents(id, name, &address, &ACCOUNT_BRANCHES).await.map(drop)
             }
             (Some(_), true) | (None, false) => Ok(()),
         }

@@ -400,8 +400,9 @@ impl IssueSource {
         logins: &BTreeSet<String>,
         reading: i64,
     ) -> Result<(), ManagerError> {
-        let of = (self.connection, &*self.repository.id);
-        let new = self.forges.manager.catalog().record_accounts(of, logins, reading).await?;
+        let catalog = self.forges.manager.catalog();
+        let new =
+            catalog.record_accounts(self.connection, &self.repository.id, logins, reading).await?;
         self.has_new_accounts.fetch_or(new > 0, Ordering::Relaxed);
         Ok(())
     }
@@ -526,8 +527,8 @@ impl IssueSource {
         }
         if cursor.since.is_none() {
             // All issues were read, so accounts that were not seen no longer participate.
-            let of = (self.connection, &*self.repository.id);
-            self.forges.manager.catalog().prune_accounts(of, begun).await?;
+            let catalog = self.forges.manager.catalog();
+            catalog.prune_accounts(self.connection, &self.repository.id, begun).await?;
             self.has_new_accounts.store(true, Ordering::Relaxed);
         }
         let since = OffsetDateTime::from_unix_timestamp(begun).ok();

@@ -133,9 +133,9 @@ impl CheckedRepository {
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;
         fn tree_with_parents(revision: Option<&str>, path: &[u8]) -> aeterna_repo::FolderWithParents;
         fn submodules(revision: Option<&str>, limit: usize) -> Vec<(DeclaredSubmodule, String)>;
-        fn file_log(revision: Option<&str>, file: (&[u8], bool), cursor: Option<String>, limit: usize)
+        fn file_log(revision: Option<&str>, path: &[u8], follows_renames: bool, cursor: Option<String>, limit: usize)
             -> FileLog;
-        fn line_log(revision: Option<&str>, lines: (&[u8], Range<u32>), cursor: Option<String>, limit: usize)
+        fn line_log(revision: Option<&str>, path: &[u8], lines: Range<u32>, cursor: Option<String>, limit: usize)
             -> FileLog;
         fn blame(revision: Option<&str>, path: &[u8]) -> Blame;
         fn last_commits(revision: Option<&str>, path: &[u8]) -> aeterna_repo::git::LastCommits;

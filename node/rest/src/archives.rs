@@ -190,7 +190,7 @@ pub(crate) async fn usage(
     let known = call.may_find();
     let known = if finds_everything(&call.state, &call.caller) { None } else { Some(&known as _) };
     let only = parameters.repository.as_deref();
-    let (by_day, used) = call.operations().usage(only, (days, MAX_REPOSITORIES), known).await?;
+    let (by_day, used) = call.operations().usage(only, days, MAX_REPOSITORIES, known).await?;
     Ok(Json(Usage {
         days: by_day.into_iter().map(convert::repos::day_usage).collect(),
         repositories: used.into_iter().map(convert::repos::repository_usage).collect(),

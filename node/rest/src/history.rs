@@ -105,8 +105,8 @@ pub(crate) async fn history(
     let cursor = parameters.cursor;
     let follows = parameters.follow == Some(true);
     let log = match lines {
-        Some(lines) => repository.line_log(revision, (&*path, lines), cursor, limit).await?,
-        None => repository.file_log(revision, (&*path, follows), cursor, limit).await?,
+        Some(lines) => repository.line_log(revision, &path, lines, cursor, limit).await?,
+        None => repository.file_log(revision, &path, follows, cursor, limit).await?,
     };
     Ok(Json(convert::history::file_history(log)))
 }

@@ -183,7 +183,7 @@ pub(crate) async fn add(
     // Another node may just have added the same URL.
     call.state.access.refresh_readers().await?;
     let added =
-        repositories.add_excluding(id, (add, &request.exclude_paths), call.may_find()).await?;
+        repositories.add_excluding(id, add, &request.exclude_paths, call.may_find()).await?;
     if added.created {
         load_readers_of_new(&call, added.repository.id).await?;
         warn_of_visitors(&call.state, &added.repository).await?;

@@ -353,18 +353,19 @@ pub(crate) async fn sign_out(
 ) -> Result<Json<SignOutCounts>, Problem> {
     check_access_control(&call.state)?;
     let caller = &call.caller;
-    let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
-    let object = objects::sign_out(principal.0, principal.1);
-    if !call.may_act_in(principal.0) {
+    let tenant = request.tenant.as_deref().unwrap_or(&caller.tenant);
+    let principal = &*request.principal;
+    let object = objects::sign_out(tenant, principal);
+    if !call.may_act_in(tenant) {
         return call.refuse(Action::ManageTokens, &object).await;
     }
     call.record(Action::ManageTokens, &object, true).await?;
     if request.principal.is_empty() {
         return Err(Problem::parameter("principal", "`principal` is empty; name a person"));
     }
-    token_ends::record_all(&call, principal.0, principal.1).await?;
-    let ended = call.state.access.sign_out(principal, caller).await?;
-    call.state.access.unlink_own_accounts(caller, principal.0, principal.1).await?;
+    token_ends::record_all(&call, tenant, principal).await?;
+    let ended = call.state.access.sign_out(tenant, principal, caller).await?;
+    call.state.access.unlink_own_accounts(caller, tenant, principal).await?;
     Ok(Json(SignOutCounts { sessions: ended.sessions, tokens: ended.tokens, alerts: ended.alerts }))
 }
 

@@ -229,7 +229,7 @@ pub(crate) async fn repair_and_collect(
         let Some(newest) = fence.content.clone() else { return Ok(()) };
         (stored, newest)
     };
-    let collected = config.cold.collect_among(stored, (&newest, held.epoch), grace).await?;
+    let collected = config.cold.collect_among(stored, &newest, held.epoch, grace).await?;
     tracing::debug!(shard, ?collected, "garbage collected");
     Ok(())
 }

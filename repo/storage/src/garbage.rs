@@ -93,7 +93,7 @@ impl ColdStorage {
     ) -> Result<CollectedGarbage, ColdError> {
         self.pace_upkeep(1).await;
         let files = self.stored_in(&layout::files(newest.place)).await?;
-        self.collect_among(files, (newest, epoch), grace).await
+        self.collect_among(files, newest, epoch, grace).await
     }
 
     /// Like [`Self::collect_garbage`], for files that were listed while `newest` was the newest content and no upload
@@ -101,7 +101,8 @@ impl ColdStorage {
     pub async fn collect_among(
         &self,
         files: StoredFiles,
-        (newest, epoch): (&ColdManifest, u64),
+        newest: &ColdManifest,
+        epoch: u64,
         grace: Duration,
     ) -> Result<CollectedGarbage, ColdError> {
         let place = newest.place;

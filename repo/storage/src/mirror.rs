@@ -64,7 +64,8 @@ impl ColdStorage {
     /// is the position of the newest manifest, which the caller has just looked up.
     pub async fn upload_mirror(
         &self,
-        (id, epoch): (Uuid, u64),
+        id: Uuid,
+        epoch: u64,
         known: Option<Position>,
         files: Vec<LocalFile>,
         kept: BTreeMap<String, ColdFile>,

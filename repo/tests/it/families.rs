@@ -92,7 +92,7 @@ async fn one_transaction_changes_all_rows_and_tells_their_shards() {
         assert!(matches!(refused, Err(CatalogError::Fenced { .. })));
         assert_eq!(removed(&catalog, ids).await, [false; 4]);
         owner.request_archive(code, None, "").await.unwrap();
-        assert!(owner.set_archived(code, ("bundle", 1)).await.unwrap());
+        assert!(owner.set_archived(code, "bundle", 1).await.unwrap());
         assert_eq!(removed(&catalog, ids).await, [false, true, true, false]);
         owner.remove_family(code).await.unwrap();
         assert_eq!(removed(&catalog, ids).await, [true; 4]);

@@ -54,7 +54,7 @@ fn the_commits_that_changed_a_file_are_those_of_git_log() {
                 let mut from = vec![head];
                 while !from.is_empty() {
                     let start = from.iter().map(|id| (*id, path.as_bytes().into())).collect();
-                    let page = file_log(trees, (path.as_bytes(), false), start, 3, soon()).unwrap();
+                    let page = file_log(trees, path.as_bytes(), false, start, 3, soon()).unwrap();
                     assert!(!page.is_cut_off);
                     found.extend(page.commits.into_iter().map(|one| one.commit.id));
                     let next = page.next.iter().map(|id| ObjectId::from_hex(id.as_bytes()));
@@ -143,7 +143,7 @@ fn results_are_partial_after_the_deadline() {
         let found = blame(trees, head, late);
         assert!(matches!(found.lines.as_slice(), [range] if range.origin.is_none()), "{found:?}");
         let start = vec![(head, TEXT.as_bytes().into())];
-        let log = file_log(trees, (TEXT.as_bytes(), false), start, 10, late).unwrap();
+        let log = file_log(trees, TEXT.as_bytes(), false, start, 10, late).unwrap();
         assert_eq!((log.commits.len(), log.next), (0, vec![head.to_string()]));
     });
 }

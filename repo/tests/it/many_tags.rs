@@ -43,7 +43,7 @@ fn unchanged_tags_are_read_once() {
     let fetched = place.fetch(&origin.url(), &GLOBS).unwrap();
     let mirror = &fetched.mirror;
     let before = fetched.refs.select(&globs);
-    let first = Tips::stored(mirror).updated((mirror, &mirror.objects(1).unwrap()), &before);
+    let first = Tips::stored(mirror).updated(mirror, &mirror.objects(1).unwrap(), &before);
     let known: Vec<_> = before.iter().map(|one| first.get(&one.target).unwrap().commit).collect();
     assert_eq!(first.get(&id_of(&origin, "v9")).unwrap().commit, id_of(&origin, "v9^0"));
 
@@ -84,11 +84,8 @@ fn unchanged_tags_are_read_once() {
     }
     let objects = mirror.objects(1).unwrap();
     let tag = id_of(&origin, "v9");
-    assert_eq!(
-        Tips::stored(mirror).updated((mirror, &objects), &before).get(&tag),
-        first.get(&tag)
-    );
-    assert_eq!(Tips::default().updated((mirror, &objects), &before).get(&tag), None);
+    assert_eq!(Tips::stored(mirror).updated(mirror, &objects, &before).get(&tag), first.get(&tag));
+    assert_eq!(Tips::default().updated(mirror, &objects, &before).get(&tag), None);
 }
 
 #[test]

@@ -29,8 +29,8 @@ fn the_commits_of_a_path_between_two_revisions_are_those_of_git_log() {
                 let expected = logged(&origin, &[&format!("{older}..HEAD"), "--", path]);
                 let mut found = Vec::new();
                 loop {
-                    let wanted = (found.len(), 3);
-                    let log = path_log(trees, (head, Some(base)), path.as_bytes(), wanted, soon());
+                    let offset = found.len();
+                    let log = path_log(trees, head, Some(base), path.as_bytes(), offset, 3, soon());
                     let log = log.unwrap().unwrap();
                     assert_eq!(
                         log.divergence.unwrap().ahead,
@@ -44,7 +44,7 @@ fn the_commits_of_a_path_between_two_revisions_are_those_of_git_log() {
                 }
                 assert_eq!(found, expected, "seed {seed}, {path}");
 
-                let back = path_log(trees, (base, Some(head)), path.as_bytes(), (0, 1), soon());
+                let back = path_log(trees, base, Some(head), path.as_bytes(), 0, 1, soon());
                 let back = back.unwrap().unwrap().divergence.unwrap();
                 assert_eq!((back.ahead, back.behind), (0, expected.len()), "seed {seed}, {path}");
             }

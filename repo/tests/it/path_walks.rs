@@ -101,7 +101,7 @@ async fn compare(manager: &RepoManager, id: RepositoryId, origin: &Origin, revis
             let expected = Vec::from_iter(expected.lines());
             assert_eq!(found.commits[entry.commit.unwrap()].id, expected[0], "{revision}:{path}");
 
-            let log = reader.file_log(id, Some(revision), (path.as_bytes(), false), None, 100);
+            let log = reader.file_log(id, Some(revision), path.as_bytes(), false, None, 100);
             let log = log.await.unwrap();
             let commits = Vec::from_iter(log.commits.iter().map(|one| one.commit.id.as_str()));
             assert_eq!(commits, expected, "{revision}:{path}");
@@ -178,7 +178,7 @@ fn a_walk_with_the_index_reads_only_the_commits_around_a_change() {
     let found = last_commits(&mut trees, b"dir", ids[0], soon()).unwrap();
     assert_eq!(Vec::from_iter(found.commits.iter().map(|one| one.id.as_str())), [oldest]);
     let path = "dir/a".as_bytes();
-    let log = file_log(&mut trees, (path, true), vec![(ids[0], path.into())], 10, soon()).unwrap();
+    let log = file_log(&mut trees, path, true, vec![(ids[0], path.into())], 10, soon()).unwrap();
     assert_eq!(Vec::from_iter(log.commits.iter().map(|one| one.commit.id.as_str())), [oldest]);
     assert!(reads.get() < 20, "{} reads", reads.get());
 }

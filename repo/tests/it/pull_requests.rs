@@ -118,7 +118,7 @@ impl Forge {
         let address = format!("{PULL_REQUESTS}/{code}");
         let id = RepositoryId(Uuid::from_u128(1));
         let operations = manager.for_tenant(&tenant);
-        operations.add_documents(id, ("a/b", &address), &PULL_REQUEST_BRANCHES).await.unwrap();
+        operations.add_documents(id, "a/b", &address, &PULL_REQUEST_BRANCHES).await.unwrap();
         Followed { manager, config, code, id }
     }
 }

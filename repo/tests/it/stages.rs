@@ -85,13 +85,13 @@ async fn a_later_request_outranks_the_archiving_of_a_history() {
         assert!(!catalog.request_history_archive(id).await.unwrap());
         let job = catalog.job(id).await.unwrap().unwrap();
         assert!(catalog.archives_history(&job).await.unwrap());
-        assert!(catalog.set_history_archived(id, ("key", 1)).await.unwrap());
+        assert!(catalog.set_history_archived(id, "key", 1).await.unwrap());
         assert!(keeps_text().await);
         catalog.set_history_restored(id, "key").await.unwrap();
         assert!(!keeps_text().await);
 
         catalog.request_archive(id, None, "requested").await.unwrap();
         assert!(!catalog.archives_history(&job).await.unwrap());
-        assert!(!catalog.set_history_archived(id, ("key", 1)).await.unwrap());
+        assert!(!catalog.set_history_archived(id, "key", 1).await.unwrap());
     }
 }

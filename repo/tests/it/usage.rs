@@ -25,7 +25,7 @@ async fn usage_of_hidden_repositories_is_not_shown() {
     let caller = Actor::local();
     let repositories = manager.for_caller(&caller);
     let may_find = |one: &Repository| one.id == ids[0];
-    let (days, used) = repositories.usage(None, (2, 10), Some(&may_find)).await.unwrap();
+    let (days, used) = repositories.usage(None, 2, 10, Some(&may_find)).await.unwrap();
     let of_days =
         |days: Vec<(_, UsageCounts)>| days.into_iter().map(|(_, used)| used).collect::<Vec<_>>();
     assert_eq!(of_days(days), [UsageCounts { searches: 5, reads: 2 }]);
@@ -33,12 +33,12 @@ async fn usage_of_hidden_repositories_is_not_shown() {
 
     let one = async |id: usize| {
         let what = ids[id].to_string();
-        repositories.usage(Some(&what), (2, 10), Some(&may_find)).await.map(|(days, _)| days)
+        repositories.usage(Some(&what), 2, 10, Some(&may_find)).await.map(|(days, _)| days)
     };
     assert_eq!(of_days(one(0).await.unwrap()), [UsageCounts { searches: 1, reads: 2 }]);
     assert_eq!(one(1).await.unwrap_err().code(), "repository-not-found");
 
-    let (days, used) = repositories.usage(None, (2, 10), None).await.unwrap();
+    let (days, used) = repositories.usage(None, 2, 10, None).await.unwrap();
     assert_eq!((of_days(days), used.len()), (vec![UsageCounts { searches: 5, reads: 6 }], 3));
     manager.shutdown().await;
 }

@@ -45,7 +45,7 @@ fn commit(line: &str, seconds: i64) -> NewCommit {
         committer: AUTHOR.to_owned(),
         committed: seconds,
         message: format!("add {line}"),
-        files: vec![FileDiff::new((b"", path.as_bytes()), FileStatus::Added, ("", &text), &hunks)],
+        files: vec![FileDiff::new(b"", path.as_bytes(), FileStatus::Added, "", &text, &hunks)],
     }
 }
 

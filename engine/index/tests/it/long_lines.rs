@@ -59,7 +59,7 @@ fn a_search_reads_no_asset_that_lacks_its_name() {
         r"ab12\s+quince_",
     ] {
         assert_eq!(read(&set, &format!("/{regex}/")), (vec![], 0), "{regex}");
-        let for_grep = shard.possible_files((repository_id(1), "main"), &[regex.to_owned()]);
+        let for_grep = shard.possible_files(repository_id(1), "main", &[regex.to_owned()]);
         assert!(for_grep.unwrap().unwrap().paths.is_empty(), "{regex}");
     }
 }
@@ -82,7 +82,7 @@ fn the_history_reads_no_change_of_an_asset_that_lacks_the_name() {
     let added = |(path, text): (&str, String)| {
         let text = &text[47 * UNIT..53 * UNIT];
         let hunks = [(0..0, 0..text.lines().count() as u32)];
-        FileDiff::new((b"", path.as_bytes()), FileStatus::Added, ("", text), &hunks)
+        FileDiff::new(b"", path.as_bytes(), FileStatus::Added, "", text, &hunks)
     };
     let commit = NewCommit {
         id: id_of(b"assets"),

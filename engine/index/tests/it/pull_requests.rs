@@ -53,12 +53,8 @@ fn indexed() -> (TempDir, ShardSet) {
         });
         tips.insert(one.branch(), (one.tip.clone(), Some(u32::from(number) - 1)));
         graph.push(CommitNode { key: CommitKey::new(id.as_bytes(), 1), parents: Vec::new() });
-        let diff = FileDiff::new(
-            (b"", name.as_bytes()),
-            FileStatus::Modified,
-            (BASE, text),
-            &[(1..2, 1..2)],
-        );
+        let diff =
+            FileDiff::new(b"", name.as_bytes(), FileStatus::Modified, BASE, text, &[(1..2, 1..2)]);
         let [author, committer, message] = ["internal"; 3].map(str::to_owned);
         commits.push(NewCommit {
             id,

@@ -190,12 +190,7 @@ fn changes_are_known_only_to_repositories_that_may_share_them_and_want_no_furthe
     }
     let files = vec![
         FileDiff::omitted(b"a.png", FileStatus::Deleted, OmitReason::Binary),
-        FileDiff::new(
-            (b"b.rs", b"vendor/b.rs"),
-            FileStatus::Renamed,
-            ("a\n", "b\n"),
-            &[(0..1, 0..1)],
-        ),
+        FileDiff::new(b"b.rs", b"vendor/b.rs", FileStatus::Renamed, "a\n", "b\n", &[(0..1, 0..1)]),
     ];
     store_commit(&set, public(1), files.clone());
     let known =
@@ -237,7 +232,7 @@ fn a_commit_is_shared_whole_or_not_at_all() {
             let path = format!("{seed}.rs").into_bytes();
             let status = FileStatus::Added;
             if seed < readable {
-                FileDiff::new((b"", &path), status, ("", &text(seed)), &[(0..0, 0..101)])
+                FileDiff::new(b"", &path, status, "", &text(seed), &[(0..0, 0..101)])
             } else {
                 FileDiff::omitted(&path, status, OmitReason::Missing)
             }

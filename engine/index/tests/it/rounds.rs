@@ -41,7 +41,7 @@ fn commits(repository: RepositoryInfo, random: &mut Random) -> CommitUpdate {
             committer: "Ada <ada@example.org>".to_owned(),
             committed: i64::from(1_000 - number),
             message: format!("commit {number}"),
-            files: vec![FileDiff::new((b"", b"a.txt"), FileStatus::Added, ("", &text), &hunks)],
+            files: vec![FileDiff::new(b"", b"a.txt", FileStatus::Added, "", &text, &hunks)],
         }
     };
     let commits: Vec<NewCommit> = (0..COMMITS).map(commit).collect();

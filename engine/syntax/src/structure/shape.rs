@@ -109,7 +109,8 @@ impl Shape {
     /// If the pattern does not apply to the file's language, or the file is beyond a limit.
     pub fn find(
         &self,
-        (language, text): (Option<Language>, &[u8]),
+        language: Option<Language>,
+        text: &[u8],
         variables: &[&str],
         stop: &dyn Fn() -> bool,
     ) -> Result<ShapeMatches, Unparsed> {

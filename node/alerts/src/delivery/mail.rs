@@ -172,7 +172,7 @@ async fn connect(config: &Config, grant: &ClientGrant) -> Result<AsyncSmtpConnec
         Some(SignIn::Password { user, password }) => (DEFAULT_MECHANISMS, user, password),
         Some(SignIn::OAuth { user, endpoint, client, secret }) => {
             let scope = config.smtp_oauth_scope.0.as_deref().unwrap_or(EXCHANGE_SCOPE);
-            let token = grant.token(&endpoint, (&client, &secret), scope).await.map_err(|why| {
+            let token = grant.token(&endpoint, &client, &secret, scope).await.map_err(|why| {
                 SendError::Temporary(format!("`smtp.oauth_token_url` gave no token: {why}"))
             })?;
             (&[Mechanism::Xoauth2][..], user, token)

@@ -176,7 +176,7 @@ impl Node {
         let caller = caller(name);
         let unindexed = || Arc::clone(&self.unindexed);
         DECISIONS.set(0);
-        let ids = self.sets.of((&caller, &caller), &|| self.inputs(), &unindexed);
+        let ids = self.sets.of(&caller, &caller, &|| self.inputs(), &unindexed);
         let decisions = DECISIONS.get();
         let inputs = self.inputs();
         let all = find(Descriptions::now(unindexed(), &inputs).all(), &inputs, &caller);

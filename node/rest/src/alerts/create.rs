@@ -126,7 +126,7 @@ pub(super) async fn change(
     audit(&call, "set", &after).await?;
     let catalog = call.catalog();
     let even_if_held = call.is_administrator();
-    let changed = catalog.change_alert((&to, even_if_held), &replaced, &channels).await;
+    let changed = catalog.change_alert(&to, even_if_held, &replaced, &channels).await;
     changed?.map_err(|refusal| refused(refusal, limits(&call.state)))?;
     let stored = catalog.alert(to.id).await?.ok_or_else(not_found)?;
     let alert = described(&call, stored).await?;

@@ -194,7 +194,7 @@ impl Upload {
         let folder = TemporaryFolder::create(folder)?;
         let uploaded = match &self.content {
             Content::Mirror(mirror) => {
-                import_mirror(cold, (&*self.repository, mirror), git, &folder.0).await
+                import_mirror(cold, &self.repository, mirror, git, &folder.0).await
             }
             Content::Archive { from, bundle } => {
                 cold.import_archive(from, bundle, &folder.0).await.map_err(ManagerError::from)

@@ -42,7 +42,8 @@ impl Catalog {
     /// time of the current full scan of issues, in seconds since 1970.
     pub async fn record_accounts(
         &self,
-        (connection, forge_id): (Uuid, &str),
+        connection: Uuid,
+        forge_id: &str,
         logins: &BTreeSet<String>,
         reading: i64,
     ) -> Result<u64, CatalogError> {
@@ -74,7 +75,8 @@ impl Catalog {
     /// Deletes accounts that were not seen since `reading`, the start time of a completed full scan of issues.
     pub async fn prune_accounts(
         &self,
-        (connection, forge_id): (Uuid, &str),
+        connection: Uuid,
+        forge_id: &str,
         reading: i64,
     ) -> Result<(), CatalogError> {
         let action = "forgetting who took part in issues";

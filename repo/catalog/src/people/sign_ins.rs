@@ -177,7 +177,8 @@ impl Catalog {
     /// `reason`. `at` is stored as the time of the sign-out. The case of the name is ignored.
     pub async fn sign_out(
         &self,
-        (tenant, principal): (&str, &str),
+        tenant: &str,
+        principal: &str,
         at: OffsetDateTime,
         reason: &str,
     ) -> Result<SignedOut, CatalogError> {

@@ -224,7 +224,8 @@ impl Catalog {
     pub async fn set_archived(
         &self,
         id: RepositoryId,
-        (bundle, bytes): (&str, u64),
+        bundle: &str,
+        bytes: u64,
     ) -> Result<bool, CatalogError> {
         let action = "recording an archive";
         let (mut tx, family) = self.begin_in_family(action, id).await?;

@@ -54,7 +54,8 @@ impl Catalog {
     pub async fn set_history_archived(
         &self,
         id: RepositoryId,
-        (bundle, bytes): (&str, u64),
+        bundle: &str,
+        bytes: u64,
     ) -> Result<bool, CatalogError> {
         let mut tx = self.begin("recording an archive").await?;
         tx.count_change(id.0).await?;

@@ -107,7 +107,8 @@ impl Catalog {
     pub async fn idle(
         &self,
         since: i64,
-        (after, limit): (RepositoryId, u32),
+        after: RepositoryId,
+        limit: u32,
     ) -> Result<Vec<IdleRepository>, CatalogError> {
         type Row = (RepositoryId, String, i64, Option<i64>);
         let sql = "SELECT r.id, r.tenant, r.created_at, \

@@ -123,7 +123,7 @@ fn file_diff(
     };
     let omitted = |reason| Ok(FileDiff::omitted(path, status, reason));
     if merged.is_none() && old.map(|side| side.id) == new.map(|side| side.id) {
-        return Ok(FileDiff::new((old_path, path), status, ("", ""), &[]));
+        return Ok(FileDiff::new(old_path, path, status, "", "", &[]));
     }
     if !has_room {
         return omitted(OmitReason::TooLarge);
@@ -146,7 +146,7 @@ fn file_diff(
         return omitted(OmitReason::TooLarge);
     };
     let hunks: Vec<_> = hunks.into_iter().map(|hunk| (hunk.before, hunk.after)).collect();
-    let mut file = FileDiff::new((old_path, path), status, (&old, &new), &hunks);
+    let mut file = FileDiff::new(old_path, path, status, &old, &new, &hunks);
     let is_lock_file = LOCK_FILES.iter().any(|end| path.ends_with(end.as_bytes()));
     if file.is_derived() && !is_lock_file && file.bytes() > DERIVED_FILE_BYTES {
         file.omit_lines();

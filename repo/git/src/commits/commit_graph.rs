@@ -85,7 +85,8 @@ impl CommitGraph {
     pub fn extend(
         &mut self,
         trees: &mut Trees<'_, '_>,
-        (former, tip): (ObjectId, ObjectId),
+        former: ObjectId,
+        tip: ObjectId,
         is_held: impl Fn(&CommitKey) -> bool,
         limit: usize,
     ) -> Result<bool, GitError> {

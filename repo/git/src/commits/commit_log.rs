@@ -50,8 +50,10 @@ pub struct Divergence {
 /// Lists `limit` commits after the first `offset`. Returns `None` if that takes too long.
 pub fn commit_log(
     trees: &mut Trees<'_, '_>,
-    (head, base): (ObjectId, Option<ObjectId>),
-    (offset, limit): (usize, usize),
+    head: ObjectId,
+    base: Option<ObjectId>,
+    offset: usize,
+    limit: usize,
     until: Instant,
 ) -> Result<Option<CommitLog>, GitError> {
     let mut log = CommitLog { commit: head.to_string(), ..CommitLog::default() };

@@ -186,7 +186,8 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
 /// one of its parents, the merge and its other parents are skipped, as in git's history simplification.
 pub fn file_log(
     trees: &mut Trees<'_, '_>,
-    (path, follows_renames): (&[u8], bool),
+    path: &[u8],
+    follows_renames: bool,
     from: Vec<(ObjectId, Rc<[u8]>)>,
     most: usize,
     until: Instant,

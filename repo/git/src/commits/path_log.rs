@@ -18,9 +18,11 @@ use crate::trees::tree::Trees;
 /// not be empty. Returns `None` if that takes too long.
 pub fn path_log(
     trees: &mut Trees<'_, '_>,
-    (head, base): (ObjectId, Option<ObjectId>),
+    head: ObjectId,
+    base: Option<ObjectId>,
     path: &[u8],
-    (offset, limit): (usize, usize),
+    offset: usize,
+    limit: usize,
     until: Instant,
 ) -> Result<Option<CommitLog>, GitError> {
     let mut marks = Marks::default();

@@ -43,7 +43,7 @@ pub fn find_removal(
     if trees.lookup(&root, path)?.is_some() {
         return Ok(RemovalSearch::NotRemoved);
     }
-    let mut log = file_log(trees, (path, false), vec![(start, Rc::from(path))], 1, until)?;
+    let mut log = file_log(trees, path, false, vec![(start, Rc::from(path))], 1, until)?;
     let Some(change) = log.commits.pop() else {
         let is_whole = log.next.is_empty() && !log.is_cut_off;
         return Ok(if is_whole { RemovalSearch::NotRemoved } else { RemovalSearch::Unknown });

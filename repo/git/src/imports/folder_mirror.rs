@@ -121,7 +121,8 @@ impl FolderMirror {
     pub fn write(
         &mut self,
         branch: &str,
-        (folder, git): (&FolderFiles<'_>, Option<&LocalSource>),
+        folder: &FolderFiles<'_>,
+        git: Option<&LocalSource>,
         context: &FetchContext<'_>,
     ) -> Result<Snapshot, GitError> {
         let git = git.filter(|git| git.hash == self.target.mirror.hash());

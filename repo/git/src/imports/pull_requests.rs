@@ -62,7 +62,8 @@ impl ScratchMirror {
     pub fn request(
         &self,
         remote: &Remote<'_>,
-        (names, receive): (&[String], bool),
+        names: &[String],
+        receive: bool,
         context: &FetchContext<'_>,
     ) -> Result<BTreeMap<BString, ObjectId>, GitError> {
         // A name must not act as a pattern, nor name a destination.
@@ -99,7 +100,8 @@ impl ScratchMirror {
     pub fn finish(
         &self,
         git: &Git<'_>,
-        (place, existing): (MirrorPaths<'_>, Option<Mirror>),
+        place: MirrorPaths<'_>,
+        existing: Option<Mirror>,
         mut refs: RefSnapshot,
         state: &str,
     ) -> Result<Fetched, GitError> {

@@ -59,7 +59,7 @@ impl Git<'_> {
         let (without, prerequisites) = match fast_forward_bases(mirror, &tips, &contents.without) {
             // The pack may omit only what the prerequisites reach, even if it then repeats commits of another branch.
             Some(bases) => (Vec::from_iter(bases.iter().copied()), bases),
-            None if self.reaches_more(mirror, (&tips, &contents.without))? => {
+            None if self.reaches_more(mirror, &tips, &contents.without)? => {
                 (contents.without.clone(), self.boundary(mirror, &tips, &contents.without)?)
             }
             None => return Ok(false),
@@ -156,7 +156,8 @@ impl Git<'_> {
     /// index of its pack. The caller removes the folder.
     pub fn verify_by_clone(
         &self,
-        (mirror, tips): (&Mirror, &[ObjectId]),
+        mirror: &Mirror,
+        tips: &[ObjectId],
         bundle: &Path,
         folder: &Path,
     ) -> Result<PathBuf, GitError> {
@@ -437,8 +438,8 @@ mod tests {
         assert_eq!(bases(third, &[first]), Some(BTreeSet::from([first])));
         assert_eq!(bases(third, &[first, second]), Some(BTreeSet::from([second])));
         assert_eq!((bases(second, &[third]), bases(second, &[first, second])), (None, None));
-        assert!(!runner("missing-git").reaches_more(&mirror, (&[first], &[third])).unwrap());
-        assert!(runner("git").reaches_more(&mirror, (&[third], &[first])).unwrap());
+        assert!(!runner("missing-git").reaches_more(&mirror, &[first], &[third]).unwrap());
+        assert!(runner("git").reaches_more(&mirror, &[third], &[first]).unwrap());
         let reset = main_at(second, &[third]);
         let into = folder.path().join("bundle");
         assert!(!runner("git").create_bundle(&mirror, &reset, &into).unwrap());

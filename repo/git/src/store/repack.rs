@@ -22,7 +22,8 @@ impl Git<'_> {
     pub fn copy_reachable(
         &self,
         mirror: &Mirror,
-        (tips, without): (&[ObjectId], &[ObjectId]),
+        tips: &[ObjectId],
+        without: &[ObjectId],
         into: &Mirror,
     ) -> Result<(), GitError> {
         // `git` writes temporary files to its objects folder, where a concurrent fetch would delete them.
@@ -39,7 +40,8 @@ impl Git<'_> {
     pub fn reaches_more(
         &self,
         mirror: &Mirror,
-        (tips, without): (&[ObjectId], &[ObjectId]),
+        tips: &[ObjectId],
+        without: &[ObjectId],
     ) -> Result<bool, GitError> {
         if tips.is_empty() || without.is_empty() {
             return Ok(!tips.is_empty());

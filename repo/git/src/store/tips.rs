@@ -50,7 +50,8 @@ impl Tips {
     #[must_use]
     pub fn updated(
         self,
-        (mirror, objects): (&Mirror, &ObjectDb),
+        mirror: &Mirror,
+        objects: &ObjectDb,
         selected: &[SelectedRevision],
     ) -> Self {
         let mut tips = HashMap::with_capacity(selected.len());

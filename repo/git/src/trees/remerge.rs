@@ -113,7 +113,7 @@ fn base_tree(
     theirs: ObjectId,
 ) -> Result<Option<Option<ObjectId>>, GitError> {
     let until = Instant::now() + WALK_DEADLINE;
-    let Some(log) = commit_log(trees, (ours, Some(theirs)), (0, 0), until)? else {
+    let Some(log) = commit_log(trees, ours, Some(theirs), 0, 0, until)? else {
         return Ok(None);
     };
     let base = log.divergence.and_then(|divergence| divergence.merge_base);

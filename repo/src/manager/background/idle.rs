@@ -35,7 +35,7 @@ pub(super) async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
     for catalog in inner.ownership.catalogs() {
         let mut after = RepositoryId(Uuid::nil());
         loop {
-            let page = catalog.idle(latest + 1, (after, PAGE_SIZE)).await?;
+            let page = catalog.idle(latest + 1, after, PAGE_SIZE).await?;
             for one in &page {
                 let idle = rule.of(&one.tenant);
                 if since(idle).is_some_and(|since| one.last <= since) {

@@ -162,7 +162,7 @@ impl WorkingFolder {
         let changed = folder.changed_since(indexed.generation).ok_or(NotIndexed)?;
         let mut changed: Vec<Vec<u8>> = changed.map(<[u8]>::to_vec).collect();
         let count = changed.len();
-        let possible = match shard.possible_files((self.repository, &self.branch), alternatives) {
+        let possible = match shard.possible_files(self.repository, &self.branch, alternatives) {
             Ok(Some(possible)) => possible,
             Ok(None) if self.is_in(shard, &indexed) => return Err(AnyFile { changed: count }),
             Ok(None) | Err(_) => return Err(NotIndexed),
@@ -358,7 +358,7 @@ impl WorkingFolder {
             unlisted: &unlisted,
             max_file_bytes,
         };
-        let mut snapshot = mirror.write(&self.branch, (&folder, git), context)?;
+        let mut snapshot = mirror.write(&self.branch, &folder, git, context)?;
         let outdated = std::mem::take(&mut snapshot.outdated);
         if let Some(folder) = self.files.lock().as_mut() {
             outdated.into_iter().for_each(|path| folder.mark(path));

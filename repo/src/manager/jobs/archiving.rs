@@ -44,7 +44,7 @@ pub(super) async fn archive(
     let (bundle, bytes) = store(inner, record, cancel).await?;
     crate::failpoint!("archive-stored");
     let family = inner.catalog.family(id).await?;
-    if !inner.ownership.catalog_of(id)?.set_archived(id, (&bundle, bytes)).await? {
+    if !inner.ownership.catalog_of(id)?.set_archived(id, &bundle, bytes).await? {
         retirement::retire_archives(inner, id, None).await?;
         // A restore was requested meanwhile, so the repository stays indexed.
         return inner.request(id, JobKind::Sync).await;
@@ -138,7 +138,7 @@ impl MirrorBackup<'_> {
         if !self.git().create_bundle(mirror, &contents, &bundle)? {
             return Ok(Default::default());
         }
-        let index = self.git().verify_by_clone((mirror, &tips), &bundle, clone)?;
+        let index = self.git().verify_by_clone(mirror, &tips, &bundle, clone)?;
         let beside = folder.join("repository.idx");
         fs::copy(&index, &beside).map_err(GitError::io("cannot copy", &index))?;
         if cancel.load(Ordering::Acquire) {

@@ -58,7 +58,7 @@ async fn store_and_free(
         return Err(incomplete());
     }
     crate::failpoint!("archive-stored");
-    if !inner.ownership.catalog_of(id)?.set_history_archived(id, (&bundle, bytes)).await? {
+    if !inner.ownership.catalog_of(id)?.set_history_archived(id, &bundle, bytes).await? {
         return Ok(());
     }
     crate::failpoint!("archive-recorded");
@@ -75,7 +75,7 @@ async fn store_and_free(
     inner.backlog.commit_merges.wake();
     mirrors::wait_until_stored(inner, id, None, cancel).await?;
     // Recording again tells replicas of the upload.
-    inner.ownership.catalog_of(id)?.set_history_archived(id, (&bundle, bytes)).await?;
+    inner.ownership.catalog_of(id)?.set_history_archived(id, &bundle, bytes).await?;
     mirrors::retirement::retire_replaced(inner, id, &bundle).await?;
     crate::failpoint!("archive-cleared");
     let message = format!(

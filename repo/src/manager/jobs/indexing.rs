@@ -171,7 +171,7 @@ impl Indexer<'_> {
         let mut selected = selected.unwrap_or_else(of_branches);
         let mirror = &self.fetched.mirror;
         let stored = if whole { Tips::default() } else { Tips::stored(mirror) };
-        let tips = stored.updated((mirror, objects), &selected);
+        let tips = stored.updated(mirror, objects, &selected);
         if selected.len() > self.inner.config.max_revisions {
             let limit = self.inner.config.max_revisions;
             notices.push(format!(

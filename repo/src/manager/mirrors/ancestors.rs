@@ -92,7 +92,7 @@ fn common_ancestor(
     let (Ok(one), Ok(other)) = (one.parse::<ObjectId>(), other.parse::<ObjectId>()) else {
         return Ok(None);
     };
-    let log = commit_log(trees, (one, Some(other)), (0, 0), until)?;
+    let log = commit_log(trees, one, Some(other), 0, 0, until)?;
     Ok(log.and_then(|log| log.divergence?.merge_base))
 }
 

@@ -87,7 +87,7 @@ impl Compaction<'_> {
             if self.has_queued_push()? {
                 return Ok(Outcome::Deferred);
             }
-            self.git.copy_reachable(self.mirror, (&now, &tips), &compacted)?;
+            self.git.copy_reachable(self.mirror, &now, &tips, &compacted)?;
         }
         if inner.cluster.is_some() {
             marks::set_needs_full_bundle(self.mirror.path())?;
@@ -116,7 +116,7 @@ impl Compaction<'_> {
         let new: Vec<_> =
             tips.iter().copied().filter(|id| former.binary_search(id).is_err()).collect();
         former.retain(|id| tips.binary_search(id).is_err() && objects.has(id));
-        let reaches_more = |tips: &[ObjectId]| self.git.reaches_more(self.mirror, (&former, tips));
+        let reaches_more = |tips: &[ObjectId]| self.git.reaches_more(self.mirror, &former, tips);
         // After a fast-forward the new tips settle it, and `git` need not read all others.
         if former.is_empty() || !reaches_more(&new)? || !reaches_more(tips)? {
             return Ok(before.bytes);
@@ -127,7 +127,7 @@ impl Compaction<'_> {
     fn copy(&self, tips: &[ObjectId], without: &[ObjectId]) -> Result<Mirror, ManagerError> {
         remove_folder(self.folder)?;
         let copy = Mirror::create(self.folder, self.mirror.hash())?;
-        self.git.copy_reachable(self.mirror, (tips, without), &copy)?;
+        self.git.copy_reachable(self.mirror, tips, without, &copy)?;
         Ok(copy)
     }
 

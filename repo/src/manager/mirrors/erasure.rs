@@ -94,13 +94,13 @@ fn sum_of_pushes(
     former: &[ObjectId],
 ) -> Result<Option<u64>, GitError> {
     let objects = mirror.objects(1)?;
-    if !former.iter().all(|id| objects.has(id)) || git.reaches_more(mirror, (former, tips))? {
+    if !former.iter().all(|id| objects.has(id)) || git.reaches_more(mirror, former, tips)? {
         return Ok(None);
     }
     let folder = pass.inner.config.base_path.join(format!("tmp-{}.compacted", pass.turn.id));
     remove_folder(&folder)?;
     let counted = Mirror::create(&folder, mirror.hash()).and_then(|pushed| {
-        git.copy_reachable(mirror, (tips, former), &pushed)?;
+        git.copy_reachable(mirror, tips, former, &pushed)?;
         pushed.count_objects()
     });
     remove_folder(&folder)?;

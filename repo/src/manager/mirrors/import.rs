@@ -17,7 +17,8 @@ const EPOCH: u64 = 0;
 /// folder `temporary`.
 pub async fn import_mirror(
     cold: &ColdStorage,
-    (repository, mirror): (&Repository, &Mirror),
+    repository: &Repository,
+    mirror: &Mirror,
     config: &GitConfig,
     temporary: &Path,
 ) -> Result<(), ManagerError> {
@@ -48,6 +49,6 @@ pub async fn import_mirror(
         Ok(git.create_bundle(&mirror, &contents, &bundle)?)
     })
     .await?;
-    cold.upload_mirror((id, EPOCH), None, files_of(temporary)?, Files::new()).await?;
+    cold.upload_mirror(id, EPOCH, None, files_of(temporary)?, Files::new()).await?;
     Ok(())
 }

@@ -128,8 +128,7 @@ impl MirrorBackup<'_> {
         // Replicas would overlook a manifest at the position of a lost one.
         let written = marks::STORED.read(mirror.path()).map(|stored| stored.position);
         let known = queue.notes(self.id).position.max(written.filter(|at| at.epoch == epoch));
-        let manifest =
-            self.wait(self.cold.upload_mirror((self.id.0, epoch), known, files, kept))?;
+        let manifest = self.wait(self.cold.upload_mirror(self.id.0, epoch, known, files, kept))?;
         tracing::debug!(repository = %self.id, bytes = manifest.bytes(), "mirror uploaded");
         queue.note(self.id, |notes| notes.position = Some(manifest.position));
         let path = marks::stored_tips_path(mirror.path());

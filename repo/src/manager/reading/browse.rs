@@ -283,16 +283,16 @@ impl ReadRequest {
         from: Vec<(ObjectId, Rc<[u8]>)>,
         limit: usize,
     ) -> Result<FileLog, GitError> {
-        let followed = (self.path.as_slice(), follows_renames);
+        let path = self.path.as_slice();
         if limit == 1 && !self.inner.path_indexes.is_loaded(self.repository.id) {
             let until = Instant::now() + PLAIN_WALK_TIME;
-            let log = file_log(trees, followed, from.clone(), limit, until)?;
+            let log = file_log(trees, path, follows_renames, from.clone(), limit, until)?;
             if !log.commits.is_empty() {
                 return Ok(log);
             }
         }
         self.load_path_index(trees);
-        file_log(trees, followed, from, limit, Instant::now() + HISTORY_DEADLINE)
+        file_log(trees, path, follows_renames, from, limit, Instant::now() + HISTORY_DEADLINE)
     }
 
     /// Like [`Self::log`], for lines of a file, counted from 0.

@@ -91,16 +91,16 @@ impl Operations<'_> {
         let reading = self.prepare_read(id, wanted.revision.as_deref(), &wanted.path).await?;
         blocking::run("commits", move || {
             reading.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
-                let ends = (at.commit, base_of(&wanted, revisions)?);
+                let base = base_of(&wanted, revisions)?;
                 let until = Instant::now() + LOG_DEADLINE;
-                let page = (wanted.offset, wanted.limit);
+                let Comparison { offset, limit, .. } = wanted;
                 let log = match reading.path.as_slice() {
-                    [] => commit_log(trees, ends, page, until)?,
-                    path => path_log(trees, ends, path, page, until)?,
+                    [] => commit_log(trees, at.commit, base, offset, limit, until)?,
+                    path => path_log(trees, at.commit, base, path, offset, limit, until)?,
                 };
                 let mut log = log.ok_or(ManagerError::TooManyCommits)?;
                 if log.commits.is_empty() && wanted.offset == 0 {
-                    reading.require_path(trees, &at, ends.1)?;
+                    reading.require_path(trees, &at, base)?;
                 }
                 revisions
                     .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.author))?;

@@ -117,7 +117,8 @@ impl Operations<'_> {
         &self,
         id: RepositoryId,
         revision: Option<&str>,
-        (path, follows_renames): (&[u8], bool),
+        path: &[u8],
+        follows_renames: bool,
         cursor: Option<String>,
         limit: usize,
     ) -> Result<FileLog, ManagerError> {
@@ -131,7 +132,8 @@ impl Operations<'_> {
         &self,
         id: RepositoryId,
         revision: Option<&str>,
-        (path, lines): (&[u8], Range<u32>),
+        path: &[u8],
+        lines: Range<u32>,
         cursor: Option<String>,
         limit: usize,
     ) -> Result<FileLog, ManagerError> {

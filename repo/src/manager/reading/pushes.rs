@@ -149,8 +149,7 @@ fn find_base(
         None => return Ok((None, None)),
         Some(Some(base)) if !is_new => return Ok((Some(base), None)),
         Some(Some(other)) => {
-            let log =
-                commit_log(trees, (commit, Some(other)), (0, 0), Instant::now() + WALK_TIMEOUT)?;
+            let log = commit_log(trees, commit, Some(other), 0, 0, Instant::now() + WALK_TIMEOUT)?;
             if let Some(divergence) = log.and_then(|log| log.divergence) {
                 let fork =
                     divergence.merge_base.and_then(|id| ObjectId::from_hex(id.as_bytes()).ok());
@@ -366,7 +365,7 @@ impl PushReader {
         if let Ok((base, commit)) = self.range {
             self.with_trees(|trees| {
                 let until = Instant::now() + WALK_TIMEOUT;
-                let log = commit_log(trees, (commit, base), (0, MAX_COMMITS), until)?;
+                let log = commit_log(trees, commit, base, 0, MAX_COMMITS, until)?;
                 let Some(log) = log else { return Ok(()) };
                 let mut bytes = 0;
                 let excluded = self.excluded();

@@ -74,7 +74,8 @@ impl Operations<'_> {
     pub async fn add_excluding(
         &self,
         id: RepositoryId,
-        (add, patterns): (NewUrl, &[String]),
+        add: NewUrl,
+        patterns: &[String],
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<Added, ExclusionError> {
         if patterns.is_empty() {

@@ -163,7 +163,8 @@ impl<'a> Operations<'a> {
     pub async fn add_documents(
         &self,
         id: RepositoryId,
-        (name, address): (&str, &str),
+        name: &str,
+        address: &str,
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
         let url = StoredUrl::Documents { address }.to_string();

@@ -49,7 +49,8 @@ impl Operations<'_> {
     pub async fn usage(
         &self,
         only: Option<&str>,
-        (days, listed): (u32, u32),
+        days: u32,
+        listed: u32,
         may_find: Option<MayFind<'_>>,
     ) -> Result<Usage, ManagerError> {
         let catalog = &self.manager.inner.catalog;

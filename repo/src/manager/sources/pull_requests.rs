@@ -160,7 +160,7 @@ impl Fetch<'_> {
             Some(mirror) if before.as_ref() == Some(&stored) => Fetched::of_mirror(mirror)?,
             existing => {
                 let git = inner.git(self.stop);
-                scratch.finish(&git, (place, existing), stored.branches(), &stored.encoded()?)?
+                scratch.finish(&git, place, existing, stored.branches(), &stored.encoded()?)?
             }
         })
     }

@@ -124,7 +124,7 @@ impl History {
                     .unwrap();
             }
             4 => {
-                catalog.sign_out(("a", name), OffsetDateTime::now_utc(), "").await.unwrap();
+                catalog.sign_out("a", name, OffsetDateTime::now_utc(), "").await.unwrap();
             }
             5..=7 => self.sign_in(catalog, name).await,
             _ => self.add_token(catalog, name, random).await,

@@ -43,7 +43,7 @@ async fn a_sign_out_ends_only_what_descends_from_its_principal() {
             let session = StoredSession::new(person(name, "web"), None, now);
             catalog.store_session(StoredSession::hash(name), &session).await.unwrap();
         }
-        let ended = catalog.sign_out(("a", name), now, "signed out").await.unwrap();
+        let ended = catalog.sign_out("a", name, now, "signed out").await.unwrap();
         assert_eq!((ended.sessions, ended.tokens, ended.alerts), (1, 2, 0));
         assert_eq!(catalog.stored_session(StoredSession::hash(name)).await.unwrap(), None);
         for (token, is_revoked) in tokens.iter().zip([true, true, false, false]) {

@@ -80,7 +80,7 @@ async fn a_persons_newest_grant_outlives_its_sign_in() {
         assert_eq!(left().await, [true, false, false, true]);
         one.expire_grants(Some(-Duration::MINUTE)).await.unwrap();
         assert_eq!(left().await, [true, false, false, false]);
-        one.sign_out((&ann.tenant, "ann"), now, "left").await.unwrap();
+        one.sign_out(&ann.tenant, "ann", now, "left").await.unwrap();
         assert_eq!(left().await, [false; 4]);
     }
 }
@@ -107,7 +107,7 @@ async fn a_sign_out_ends_the_sessions_of_every_spelling() {
             .await
             .unwrap();
         }
-        assert_eq!(other.sign_out(("a", "zOë"), now, "left").await.unwrap().sessions, 3);
+        assert_eq!(other.sign_out("a", "zOë", now, "left").await.unwrap().sessions, 3);
         for (name, at) in [("zoË", Some(now)), ("Zoe", None)] {
             assert_eq!(one.person_record("a", name).await.unwrap().signed_out_at, at);
         }

@@ -35,7 +35,8 @@ impl Shard {
     /// When the index cannot be read.
     pub fn possible_files(
         &self,
-        (id, revision): (RepositoryId, &str),
+        id: RepositoryId,
+        revision: &str,
         alternatives: &[String],
     ) -> Result<Option<PossibleFiles>, IndexError> {
         let Some(syntax) = parse(alternatives) else { return Ok(None) };

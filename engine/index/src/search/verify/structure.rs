@@ -77,7 +77,7 @@ impl Refinement {
             ValueOf::Name(name) => name.as_str(),
             _ => "",
         });
-        let found = shape.find((language, text), &Vec::from_iter(names), stop)?;
+        let found = shape.find(language, text, &Vec::from_iter(names), stop)?;
         let all = Vec::from_iter(found.matches.into_iter().map(|one| (one.range, one.variables)));
         if all.len() < MAX_REMEMBERED {
             let mut parsed = self.parsed.lock();

@@ -88,7 +88,7 @@ fn code_is_found_by_its_own_text() {
                     refused += 1;
                     continue;
                 };
-                let answer = shape.find((Some(language), text), &[], &|| false).unwrap();
+                let answer = shape.find(Some(language), text, &[], &|| false).unwrap();
                 let start = range.start + own.len() - own.trim_start().len();
                 let is_own = |one: &ShapeMatch| {
                     (range.start..=start).contains(&one.range.start)

@@ -6,7 +6,7 @@ fn shape(language: &str, code: &str) -> Result<Shape, ShapeError> {
 
 fn find(language: &str, code: &str, text: &[u8]) -> Result<ShapeMatches, Unparsed> {
     let shape = shape(language, code).unwrap_or_else(|error| panic!("{code}: {error:?}"));
-    shape.find((Language::from_name(language), text), &["A"], &|| false)
+    shape.find(Language::from_name(language), text, &["A"], &|| false)
 }
 
 #[test]
@@ -149,8 +149,7 @@ fn assert_matches(samples: &[(&str, &str, &str)]) {
         let text = marked.replace(['«', '»'], "");
         let expected = Vec::from_iter(marked.split(['«', '»']).skip(1).step_by(2));
         let found = shape(language, code).map(|shape| {
-            let found =
-                shape.find((Language::from_name(language), text.as_bytes()), &[], &|| false);
+            let found = shape.find(Language::from_name(language), text.as_bytes(), &[], &|| false);
             let ShapeMatches { matches, has_gaps } = found.unwrap();
             (Vec::from_iter(matches.into_iter().map(|one| &text[one.range])), has_gaps)
         });

@@ -97,8 +97,9 @@ impl ForgeToken {
 
     pub(super) fn trial(&self, visitor: &Visitor) -> Result<Trial, Problem> {
         let CredentialRequest { user, secret, allow_http, .. } = &self.credential;
-        let login = (user.clone(), secret.value.clone().ok_or_else(Problem::internal)?);
-        let trial = Trial::new(&visitor.caller.tenant, self.prefix()?, login, *allow_http);
+        let secret = secret.value.clone().ok_or_else(Problem::internal)?;
+        let tenant = &visitor.caller.tenant;
+        let trial = Trial::new(tenant, self.prefix()?, user.clone(), secret, *allow_http);
         Ok(trial.map_err(ManagerError::from)?)
     }
 

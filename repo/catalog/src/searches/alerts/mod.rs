@@ -186,7 +186,8 @@ impl Catalog {
     /// `channels`. Changes nothing if the alert is gone, or if it is held and `even_if_held` is false.
     pub async fn change_alert(
         &self,
-        (alert, even_if_held): (&Alert, bool),
+        alert: &Alert,
+        even_if_held: bool,
         replaced: &[&str],
         channels: &[Channel],
     ) -> Result<Result<(), AlertRefusal>, CatalogError> {

@@ -60,7 +60,7 @@ impl ForkPoint {
         base: ObjectId,
     ) -> Result<Self, GitError> {
         let until = Instant::now() + WALK_TIMEOUT;
-        let log = commit_log(trees, (head, Some(base)), (0, MAX_COMMITS), until)?;
+        let log = commit_log(trees, head, Some(base), 0, MAX_COMMITS, until)?;
         let log =
             log.ok_or_else(|| unreadable(&head, "the search for its merge base takes too long"))?;
         let own: Vec<ObjectId> = log.commits.iter().filter_map(|one| one.id.parse().ok()).collect();
@@ -93,7 +93,7 @@ impl ForkPoint {
             return Ok(None);
         }
         let until = Instant::now() + WALK_TIMEOUT;
-        let log = commit_log(trees, (new, Some(old)), (0, MAX_COMMITS), until)?.filter(|log| {
+        let log = commit_log(trees, new, Some(old), 0, MAX_COMMITS, until)?.filter(|log| {
             !log.has_more && log.divergence.as_ref().is_some_and(|found| found.behind == 0)
         });
         Ok(log.map(|log| log.commits.into_iter().map(|one| one.id).collect()))

@@ -206,7 +206,7 @@ impl Step<'_> {
                     .and_then(|former| Some((former, *names.get(&former)?))),
             };
             let Some((former, base)) = former else { return Ok(None) };
-            if !graph.extend(trees, (former, tip), |key| stored.holds(base, key), room)? {
+            if !graph.extend(trees, former, tip, |key| stored.holds(base, key), room)? {
                 return Ok(None);
             }
             if base != name {

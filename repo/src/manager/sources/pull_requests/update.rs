@@ -90,7 +90,7 @@ impl<'a> Update<'a> {
             && let Some(batch) = batches.pop()
         {
             let names = Vec::from_iter(batch.iter().map(|at| self.entries[*at].head_ref.clone()));
-            match self.request((&names, true), &config) {
+            match self.request(&names, true, &config) {
                 Ok(heads) => self.write_batch(batch, &heads)?,
                 Err(ManagerError::Git(
                     error @ (GitError::TooLarge { .. }
@@ -110,12 +110,17 @@ impl<'a> Update<'a> {
         Ok(())
     }
 
-    fn request(&self, wanted: (&[String], bool), config: &GitConfig) -> Result<Refs, ManagerError> {
+    fn request(
+        &self,
+        names: &[String],
+        receive: bool,
+        config: &GitConfig,
+    ) -> Result<Refs, ManagerError> {
         let Fetch { inner, stop, .. } = *self.job;
         let url = RemoteUrl::parse_stored(&self.code.url, config)?;
         inner.remotes.caller(&self.code.tenant, &url).call(stop, |remote, context| {
             let context = FetchContext { config, location: context.location.clone(), ..*context };
-            self.scratch.request(remote, wanted, &context)
+            self.scratch.request(remote, names, receive, &context)
         })
     }
 
@@ -126,7 +131,7 @@ impl<'a> Update<'a> {
         let mut names = Vec::from_iter(self.entries.iter().map(|one| one.base_ref.clone()));
         names.extend(pushed.iter().map(|one| one.head_ref.clone()));
         for waits in 0..=LAG_WAITS {
-            self.bases = self.request((&names, false), &self.job.inner.config.git)?;
+            self.bases = self.request(&names, false, &self.job.inner.config.git)?;
             let is_served = |one: &&Entry| {
                 find(&self.bases, &one.head_ref).is_some_and(|head| is_listed(one, head))
             };
@@ -150,7 +155,7 @@ impl<'a> Update<'a> {
                 names.push(entry.base_ref.clone());
             }
         }
-        let fetched = self.request((&names, true), &self.job.inner.config.git)?;
+        let fetched = self.request(&names, true, &self.job.inner.config.git)?;
         self.bases.extend(fetched);
         Ok(())
     }
